@@ -109,8 +109,6 @@ func (a *Admin) planChange(c *side, s *core.Stream, ch Change) (core.Alteration,
 			return alteration, core.Fail(op, core.Invalid, `mode "default" cannot be combined with other settings`)
 		case !configured:
 			return alteration, core.Fail(op, core.Invalid, "%s has no default mode; specify a mode", s.Name)
-		case c.Cluster().Version() < core.DefaultReplicasVersion:
-			return alteration, core.NeedsVersion(op, core.DefaultReplicasVersion)
 		}
 		return alteration, nil
 	}

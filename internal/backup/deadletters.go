@@ -43,7 +43,7 @@ func (b *writing) writeDeadLetters(ctx context.Context) error {
 // restoreDeadLetters marks the messages of a staged queue that were waiting to be dead-lettered. In a cluster that is
 // too old for that, they stay ready.
 func (r *restoring) restoreDeadLetters(ctx context.Context, st *staged) error {
-	if r.s.c.Cluster().Version() < core.ForwardProgressVersion || st.next == 0 {
+	if st.next == 0 {
 		return nil
 	}
 	for _, f := range st.deadLetters {

@@ -29,9 +29,6 @@ func (r *restoring) restoreQueueStates(ctx context.Context, streams []archive.He
 // since the backup. It also assigns to them the TTLs that their queue had when they arrived. Without rules, as in the
 // backup of an earlier release, the queue's last TTL applies.
 func (r *restoring) restoreQueueState(ctx context.Context, st *staged, h *archive.Held) error {
-	if r.s.c.Cluster().Version() < core.ForwardProgressVersion {
-		return nil
-	}
 	rules := h.TTLRules
 	if len(rules) == 0 {
 		rules = []core.TTLRule{{Ms: min(st.Queue.TTLMs, core.TTLRuleMaxMs)}}

@@ -153,7 +153,7 @@ func (r *reader) attempt(ctx context.Context, t *taken, st *core.Stream, replica
 		}
 		t.TTLRules, t.at = queue.TTLRules, max(t.at, queue.First())
 	}
-	if r.choice.LocalOnly && t.at == 0 && st.Queue == nil && !replica && r.s.c.Cluster().Version() >= core.TierVersion {
+	if r.choice.LocalOnly && t.at == 0 && st.Queue == nil && !replica {
 		if err := r.skipRemote(ctx, t); err != nil {
 			return a, nil, err
 		}

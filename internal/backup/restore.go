@@ -70,9 +70,6 @@ type restoring struct {
 // Restore reads an archive and creates what it contains. If it returns an error, nothing that clients can see has
 // changed, unless the error's kind is core.Unknown: then the cluster either has all of it or none.
 func (s *Server) Restore(ctx context.Context, wish Wish, in io.Reader) (*Restored, error) {
-	if v := s.c.Cluster().Version(); v < 2 {
-		return nil, core.NeedsVersion("restore a backup", 2)
-	}
 	if err := s.sync(ctx); err != nil {
 		return nil, err
 	}
@@ -197,9 +194,6 @@ func (r *restoring) take(ctx context.Context, k archive.Kind, data []byte) error
 			if !r.wish.takesDocument(one.Key) {
 				continue
 			}
-			if err := r.checkVersion(one); err != nil {
-				return err
-			}
 			r.docs = append(r.docs, one)
 		}
 	}
@@ -272,14 +266,8 @@ func (r *restoring) define(ctx context.Context) error {
 			d.Name = r.temporaryName(st)
 			d.Owner = r.s.self()
 			d.At = r.here.Nodes(d.At)
-			if d.Keep.Tier != (core.Tiering{}) && r.s.c.Cluster().Version() < core.TierVersion {
-				return core.NeedsVersion("restore the tiered storage settings of "+owner(st.to).String(), core.TierVersion)
-			}
 			// Nothing expires yet. A tiered stream uploads already, because its history may not fit on the disks.
 			d.Keep = core.Keep{SegmentBytes: d.Keep.SegmentBytes, Tier: d.Keep.Tier}
-			if d.Policy.MinZones > 0 && r.s.c.Cluster().Version() < core.ZonesVersion {
-				return core.NeedsVersion("restore the minimum zones of "+owner(st.to).String(), core.ZonesVersion)
-			}
 			if d.Policy.MinZones = 0; !d.Policy.Raft() {
 				d.Policy.MinInSync = min(d.Policy.MinInSync, 1)
 			}

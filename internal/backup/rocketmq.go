@@ -138,7 +138,6 @@ func (d *documents) groups() (cs []core.Change) {
 			policies[g] = st.Policy
 		}
 	}
-	keepDefault := d.s.c.Cluster().Version() >= core.PlannedReplicasVersion
 	for _, name := range slices.Sorted(maps.Keys(policies)) {
 		old, known := docs[name]
 		if _, there := d.s.c.Cluster().Get(groupPrefix + name); there && !d.wish.All() {
@@ -148,7 +147,7 @@ func (d *documents) groups() (cs []core.Change) {
 			old = []byte("{}")
 		}
 		next := interop.Edit(old, func(f interop.Fields) {
-			if home := interop.Find(rocketMQ).Backup.PlaceBroker(f, name, policies[name], keepDefault, d.here); home != 0 {
+			if home := interop.Find(rocketMQ).Backup.PlaceBroker(f, name, policies[name], true, d.here); home != 0 {
 				d.back[name] = home
 			}
 		})

@@ -49,12 +49,8 @@ func keepError(n core.NodeInfo, err error) error {
 		status = e.Code
 	}
 	switch {
-	case n.Newest < 2 && !n.Self || status == http.StatusNotFound:
-		return invalid(op, "node %d runs a release that does not support backups; upgrade that node first "+
-			"(`trine cluster version` shows the release of each node)", n.Node)
 	case status == http.StatusUnauthorized:
-		return invalid(op, "node %d rejected this node's signed request; check that their clocks differ by less than "+
-			"a minute and that node %d runs a release that supports backups", n.Node, n.Node)
+		return invalid(op, "node %d rejected this node's signed request; check that their clocks differ by less than a minute", n.Node)
 	}
 	return core.Fail(op, core.Unavailable, "node %d did not respond: %v", n.Node, err)
 }

@@ -12,9 +12,6 @@ import (
 // writeTracking records the stored offsets and the IDs of named producers. The messages that they refer to are copied
 // afterward, so neither is ahead of the data. The IDs are needed for producers whose last batch has been deleted.
 func (b *writing) writeTracking(ctx context.Context) error {
-	if b.s.c.Cluster().Version() < core.TrackingVersion {
-		return nil
-	}
 	for _, t := range b.order {
 		if t.Gone || t.Stream.Queue != nil || owner(t.Stream.Name).internal() { // stream clients can use shared topics too
 			continue

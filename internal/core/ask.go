@@ -193,7 +193,6 @@ const (
 	FindLastest                  // the record with the greatest stamp
 	FindEpochEnd                 // where Epoch, or the greatest below it, ends
 
-	// These require TierVersion, unless Find.Here is set.
 	FindLocalStart  // the first offset that is not read from tiered storage
 	FindUploadedEnd // the offset after the last one in tiered storage, or -1 if it has none
 )

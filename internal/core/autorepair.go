@@ -6,9 +6,6 @@ import (
 	"trine/internal/core/wire"
 )
 
-// RepairVersion is the cluster version that automatic repair requires.
-const RepairVersion = 10
-
 // The repair delay is how long a node must be down before its replicas are replaced. A delay of 0 turns
 // automatic repair off.
 const (

@@ -1,8 +1,5 @@
 package core
 
-// ConditionsVersion is the cluster version from which a Change can have a Condition.
-const ConditionsVersion = 17
-
 // Condition is a condition on something other than one document. It applies to the Key of a Change with Check.
 type Condition struct {
 	// Stream makes Key the name of a stream. Otherwise, Key is a prefix of documents.

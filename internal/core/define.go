@@ -36,7 +36,7 @@ type Keep struct {
 	CompactLagMs int64 // records younger than this are not compacted
 	DirtyRatio   float32
 
-	Tier Tiering `json:",omitzero"` // requires TierVersion, unless it is zero
+	Tier Tiering `json:",omitzero"`
 
 	// RestoredAt is set only in the result of Definition.Retention. No record counts as older than that time.
 	RestoredAt Stamp `json:"-"`
@@ -60,7 +60,7 @@ type QueueSettings struct {
 	QueueOptions
 }
 
-// QueueOptions are the queue settings that require QueueTrackingVersion, unless they are all zero.
+// QueueOptions are the queue settings that are encoded only if one of them is set.
 type QueueOptions struct {
 	// StrictPriorities replaces QueueSettings.Priorities with the levels 0 to StrictPriorityMax. A message has
 	// StrictPriorityDefault if it lacks Record.HasPriority, or was appended before the queue had this option.
@@ -149,17 +149,16 @@ type Stream struct {
 
 	// Eligible lists the replicas whose departure left the in-sync set below its minimum. Nothing has been committed
 	// since, so they can become leader without a loss. One that returns with a possibly truncated log moves to
-	// LastKnownEligible. Both lists require EligibleVersion.
+	// LastKnownEligible.
 	Eligible, LastKnownEligible []DiskID
 
-	Truncations []Truncation // oldest first; they require TruncationsVersion
-	Losses      LossCounts   // of acknowledged messages; they require LossesVersion
+	Truncations []Truncation // oldest first
+	Losses      LossCounts   // of acknowledged messages
 
 	// Partial lists the replicas of a tiered stream that may lack records within the local retention, which another
-	// replica has. It requires SafeMovesVersion.
+	// replica has.
 	Partial []DiskID
-	// Copying lists the replicas that were added to the stream, and have never been in sync. It requires
-	// PlannedReplicasVersion.
+	// Copying lists the replicas that were added to the stream, and have never been in sync.
 	Copying []DiskID
 }
 
@@ -174,6 +173,28 @@ func containsDisk(disks []DiskID, d DiskID) bool {
 	}
 	return false
 }
+
+// MemberOn returns the index of the member on a node, or -1.
+func (s *Stream) MemberOn(n NodeID) int {
+	for i := range s.Members {
+		if s.Members[i].Node == n {
+			return i
+		}
+	}
+	return -1
+}
+
+// NodesOf returns the nodes of some members, in their order.
+func NodesOf(members []Member) []NodeID {
+	nodes := make([]NodeID, len(members))
+	for i, m := range members {
+		nodes[i] = m.Node
+	}
+	return nodes
+}
+
+// Elects reports whether another replica takes over when the leader fails.
+func (s *Stream) Elects() bool { return s.Policy.Election != ElectNone }
 
 // InSyncCount gives how many copies count for commit.
 func (s *Stream) InSyncCount() int {
@@ -217,7 +238,7 @@ type Change struct {
 
 	// Check makes the change a condition: the document Key must have the revision Expect, and stays as it is.
 	Check bool
-	// If replaces Expect in a change with Check. It requires ConditionsVersion.
+	// If replaces Expect in a change with Check.
 	If *Condition
 	// Copied marks a change by a link. Only such a change can remove or rename a stream that is not RoleOwn, or pass
 	// ReadOnlyKey.
@@ -228,7 +249,7 @@ type Change struct {
 	// KeepDeadLetters, in the removal of a queue by IfID, leaves a Remnant if the queue may have dead letters.
 	KeepDeadLetters bool
 	// IfUnused, in the removal of a queue by IfID, fails the Put with Locked if the queue has a consumer. The queue's
-	// leader decides that. It applies to one change of a Put, and is ignored before IfUnusedVersion.
+	// leader decides that. It applies to one change of a Put.
 	IfUnused bool
 }
 

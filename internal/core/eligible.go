@@ -1,9 +1,5 @@
 package core
 
-// EligibleVersion is the cluster version from which the metadata records eligible leader replicas, and followers
-// refuse to discard committed entries.
-const EligibleVersion = 15
-
 // BelowMinInSync reports whether a leader-follower stream has too few in-sync replicas to commit anything.
 func (s *Stream) BelowMinInSync() bool {
 	return s.Policy.Commit == CommitInSync && s.InSyncCount() < min(s.Policy.MinInSync, s.Policy.Copies)

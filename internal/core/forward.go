@@ -2,10 +2,6 @@ package core
 
 import "trine/internal/core/wire"
 
-// ForwardProgressVersion is the cluster version from which queues replicate Forward.Progress. Before that, only the
-// leader knows it, so a failover can duplicate a message in the targets that have already stored it.
-const ForwardProgressVersion = 9
-
 // Forward is a message that leaves its queue for other streams, its targets. The front end that owns the queue's name
 // routes it on the queue's leader, and reports the result:
 //

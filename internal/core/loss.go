@@ -2,9 +2,6 @@ package core
 
 import "trine/internal/core/wire"
 
-// LossesVersion is the cluster version from which the metadata records losses of acknowledged messages.
-const LossesVersion = 15
-
 // LossHistoryKey is the key of the document that contains the LossHistory. Only the catalog writes it.
 const LossHistoryKey = "cluster/losses"
 

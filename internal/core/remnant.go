@@ -6,9 +6,6 @@ import "fmt"
 // therefore becomes a remnant: the same stream under an internal name, which clients cannot use. A remnant discards its
 // other messages, forwards its dead letters, and then deletes itself.
 
-// RemnantVersion is the cluster version from which a deleted queue can leave a remnant.
-const RemnantVersion = 16
-
 // The name of a remnant is a header with its stream ID and the time of the deletion, followed by its former name.
 const (
 	remnantPrefix = "deleted/"

@@ -1,8 +1,5 @@
 package core
 
-// LinksVersion is the cluster version that stream roles, copied appends and a read-only catalog require.
-const LinksVersion = 7
-
 // Role determines who may write to a stream. Links between clusters change it.
 type Role uint8
 
@@ -147,6 +144,6 @@ type Adoption struct {
 	State        QueueState
 
 	// Restore applies the state to a queue that is being restored from a backup, instead of a following one. That
-	// queue must have an Owner. It requires ForwardProgressVersion.
+	// queue must have an Owner.
 	Restore bool
 }

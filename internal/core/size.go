@@ -7,7 +7,7 @@ package core
 // Other packages derive their limits from these, so that a node can replicate, back up and send whatever it accepts.
 const (
 	// MessageBytesMax limits the body of a message for which a node builds the batch. With all the headers that
-	// clients and dead lettering add, the batch is within EntryLimit at every cluster version.
+	// clients and dead lettering add, the batch is within EntryBytesMax.
 	MessageBytesMax = 60 << 20
 
 	// RequestBytesMax limits a client's request.
@@ -27,38 +27,19 @@ const (
 	// PeerMessageBytesMax limits a message between nodes. It covers any entry, and any checkpoint that can be stored.
 	PeerMessageBytesMax = 1<<30 + sizeMargin
 
-	// LegacyPeerMessageBytesMax replaces PeerMessageBytesMax for a node that does not support LargeEntriesVersion.
-	LegacyPeerMessageBytesMax = 64 << 20
-
 	// PeerPayloadBytesMax limits the batches or records that a node combines in one response or delivery for another
 	// node. A larger one is sent alone.
-	PeerPayloadBytesMax = LegacyPeerMessageBytesMax / 4
+	PeerPayloadBytesMax = 16 << 20
 
 	sizeMargin = 1 << 20 // for headers and encoding
 )
 
-// LargeEntriesVersion is the cluster version from which all nodes accept messages of PeerMessageBytesMax.
-const LargeEntriesVersion = 9
-
-// EntryLimit returns the size of the largest entry that a cluster of the given version can replicate.
-func EntryLimit(version int) int {
-	if version < LargeEntriesVersion {
-		return LegacyPeerMessageBytesMax - sizeMargin
-	}
-	return EntryBytesMax
-}
-
-// CheckEntrySize returns a TooLarge error if size exceeds EntryLimit, and otherwise nil.
-func CheckEntrySize(op string, size, version int) *Error {
-	limit := EntryLimit(version)
-	switch {
-	case size <= limit:
+// CheckEntrySize returns a TooLarge error if size exceeds EntryBytesMax, and otherwise nil.
+func CheckEntrySize(op string, size int) *Error {
+	if size <= EntryBytesMax {
 		return nil
-	case size <= EntryBytesMax:
-		return Fail(op, TooLarge, "%d bytes exceed the limit of %d at cluster version %d; upgrade all nodes, "+
-			"then run `trine cluster raise`", size, limit, version)
 	}
-	return Fail(op, TooLarge, "%d bytes exceed the limit of %d", size, limit)
+	return Fail(op, TooLarge, "%d bytes exceed the limit of %d", size, EntryBytesMax)
 }
 
 // SizeBound returns an upper bound of the bytes that r takes in a batch, or in a message between nodes.

@@ -2,9 +2,6 @@ package core
 
 import "trine/internal/core/wire"
 
-// TierVersion is the cluster version that tiered storage requires.
-const TierVersion = 11
-
 // Tiering holds a stream's settings for tiered storage. With the zero value, nothing is uploaded, and records that
 // were uploaded earlier stay readable until Keep.MsMax or Keep.BytesMax expires them.
 type Tiering struct {
@@ -37,8 +34,8 @@ func (t *Tiering) Field(c *wire.Coder, n wire.Number) {
 	}
 }
 
-// CheckTiering returns an error if changes contain tiering settings that a cluster of the given version must refuse.
-func CheckTiering(changes []Change, version int) *Error {
+// CheckTiering returns an error if changes contain invalid tiering settings.
+func CheckTiering(changes []Change) *Error {
 	const op = "configure tiered storage"
 	for i := range changes {
 		var keep *Keep
@@ -50,8 +47,6 @@ func CheckTiering(changes []Change, version int) *Error {
 		}
 		switch {
 		case keep == nil || keep.Tier == Tiering{}:
-		case version < TierVersion:
-			return NeedsVersion(op, TierVersion)
 		case keep.Tier.Upload && keep.Compact:
 			return Fail(op, Invalid, "compaction cannot be combined with it, because uploaded records are never rewritten")
 		case keep.Tier.Upload && queue != nil:

@@ -2,9 +2,6 @@ package core
 
 import "trine/internal/core/wire"
 
-// TrackingVersion is the cluster version that named producers and stored offsets require.
-const TrackingVersion = 8
-
 // The limits of Tracking.
 const (
 	TrackedNameMax = 255 // bytes

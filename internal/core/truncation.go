@@ -1,8 +1,5 @@
 package core
 
-// TruncationsVersion is the cluster version from which the metadata records Stream.Truncations.
-const TruncationsVersion = 13
-
 // TruncationsMax limits Stream.Truncations. The first and the most recent ones are kept.
 const TruncationsMax = 16
 

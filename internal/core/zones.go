@@ -1,8 +1,5 @@
 package core
 
-// ZonesVersion is the cluster version that adds Policy.MinZones and the placement rules of docs/operate/ZONES.md.
-const ZonesVersion = 6
-
 // CountZones returns the number of zones among the members for which counts reports true. A zone is
 // a value of NodeInfo.Rack, so all nodes without a rack form one zone. A witness stores no
 // messages, so callers do not count it toward Policy.MinZones.
@@ -93,16 +90,11 @@ func (l Layout) Replicas(p Policy, spanned int) int {
 	return p.Copies
 }
 
-// CheckMinZones returns an error if a cluster with this layout and version can never acknowledge a
-// write in minZones zones.
-func (l Layout) CheckMinZones(minZones, version int) *Error {
-	const op = "set minimum zones"
-	switch {
-	case version < ZonesVersion:
-		return NeedsVersion(op, ZonesVersion)
-	case minZones > max(1, l.Zones()):
-		return Fail(op, Invalid, "a minimum of %d zones is required, but the nodes that store messages span only %d; "+
-			"start the nodes with --rack, or lower the minimum", minZones, l.Zones())
+// CheckMinZones returns an error if a cluster with this layout can never acknowledge a write in minZones zones.
+func (l Layout) CheckMinZones(minZones int) *Error {
+	if minZones <= max(1, l.Zones()) {
+		return nil
 	}
-	return nil
+	return Fail("set minimum zones", Invalid, "a minimum of %d zones is required, but the nodes that store messages span only %d; "+
+		"start the nodes with --rack, or lower the minimum", minZones, l.Zones())
 }

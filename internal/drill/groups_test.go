@@ -58,7 +58,7 @@ func (c *commits) member(ctx context.Context, seeds []string) error {
 // TestGroupsKeepTheirOffsetsWhileNodesAreUpgraded: a group's coordinators are of both releases in turn, and each
 // goes on where the one before it was.
 func TestGroupsKeepTheirOffsetsWhileNodesAreUpgraded(t *testing.T) {
-	older, program := testnodes.BuildRelease(t, releases[len(releases)-1].commit), broker(t)
+	older, program := testnodes.BuildRelease(t, previousRelease), broker(t)
 	alone(t)
 	c := newTrio(t)
 	var seeds []string

@@ -14,9 +14,6 @@ const flushesAtOnce = 256
 // FlushCopies returns once the leaders of the streams have flushed their logs. Call it before appends with
 // core.OriginCopied replace their source.
 func FlushCopies(ctx context.Context, c Core, streams []*core.Stream) error {
-	if c.Cluster().Version() < core.FlushRequestVersion {
-		return nil // a leader may be too old to flush on request
-	}
 	lazy := slices.DeleteFunc(slices.Clone(streams), func(s *core.Stream) bool { return s == nil || s.Policy.Flush != core.FlushLazy })
 	for some := range slices.Chunk(lazy, flushesAtOnce) {
 		results := make(chan error, len(some))

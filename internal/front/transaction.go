@@ -170,10 +170,9 @@ func (tx *Tx) overtaken() bool {
 	return tx.outdated()
 }
 
-// command returns the changes with their conditions. It omits the conditions that the cluster's version lacks.
+// command returns the changes with their conditions.
 func (tx *Tx) command() []core.Change {
 	command := append(make([]core.Change, 0, len(tx.changes)+min(len(tx.reads), usualReads)), tx.changes...)
-	version := tx.cluster.Version()
 	covered := make([]bool, len(tx.reads))
 	for i := range command {
 		c := &command[i]
@@ -182,7 +181,7 @@ func (tx *Tx) command() []core.Change {
 		}
 	}
 	for i, condition := range tx.reads {
-		if !covered[i] && (version >= core.ConditionsVersion || version >= core.LinksVersion && condition.If == nil) {
+		if !covered[i] {
 			command = append(command, condition)
 		}
 	}

@@ -29,7 +29,7 @@ var importRules = []struct{ folders, may string }{
 	{"front/fronttest", "front core/... util/changelog"},
 	{"front", "util/... " + coreTypes},
 	{"standby", coreTypes},
-	{"node", "journal/... peerwire core core/ordered core/pace core/clustertime core/recovery core/shard core/shard/readmem util/changelog util/memory util/ticks util/uptime"},
+	{"node", "journal/... peerwire core core/ordered core/pace core/clustertime core/recovery core/shard core/shard/readmem core/shard/request util/changelog util/memory util/ticks util/uptime"},
 	{"journal peerwire", "core/..."},
 	{"util", "core"},
 	{"core launch lint rocketclient", ""},

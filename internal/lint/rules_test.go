@@ -13,7 +13,7 @@ type rule func(files []*file) []string
 var rules = map[string]rule{
 	"imports": imports, "pure": pure, "words": words, "raft": raftInOneFile,
 	"seam": seam, "assertions": brokerAssertions, "clients": clients, "comments": packageComments,
-	"clock": systemClock, "transactions": transactions,
+	"clock": systemClock, "transactions": transactions, "versions": oldVersions,
 }
 
 // within reports whether pkg is top or a package below it.

@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/node/fanout"
 )
 
@@ -25,7 +26,7 @@ func (n *Node) newFanoutWindow() *fanout.Window {
 
 func (n *Node) submitAppends(as []core.Append) {
 	shard.EncodeLarge(as, func() core.Stamp { return n.now().Wall })
-	n.ask(&shard.Ask{Appends: as})
+	n.ask(&request.Append{Appends: as})
 }
 
 // DrainFanouts waits until the remaining copies of messages are stored, their streams are stalled, or ctx ends. Call it

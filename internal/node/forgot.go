@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	wire "trine/internal/peerwire"
 	"trine/internal/util/uptime"
 )
@@ -82,7 +82,7 @@ func (n *Node) writeRun() {
 		return
 	}
 	n.runs.Store(&runs) // before anybody else may know it
-	n.ask(&shard.Ask{Runs: &runs})
+	n.ask(&request.SetDiskRuns{Args: &runs})
 }
 
 // tendRuns has the disk know which of its runs the cluster knows.

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // backlogPeriod is how long a node that was not current may need to read the requests that have arrived meanwhile.
@@ -76,7 +77,7 @@ func (c Cluster) Current() bool { return !c.n.view.freshness.stale.Load() }
 func (c Cluster) Confirmed() core.Revision { return core.Revision(c.n.view.freshness.confirmed.Load()) }
 
 // Confirm calls done once all changes that this node has applied hold on every node.
-func (c Cluster) Confirm(done func(error)) { c.n.ask(&shard.Ask{Confirm: true, Done: done}) }
+func (c Cluster) Confirm(done func(error)) { c.n.ask(&request.Confirm{Done: done}) }
 
 // AwaitMetadata waits until a request that has just arrived sees every confirmed change. See front.Work.
 func (w Work) AwaitMetadata(cancel <-chan struct{}) (delayed bool) {

@@ -69,25 +69,6 @@ func (n *Node) hello(p wire.Purpose) wire.Hello {
 		Knows: core.ClusterVersion, Version: n.version()}
 }
 
-// version gives the cluster's version as this node knows it, 0 where it has none. A new one is as good
-// as raised to that with which it begins.
-func (n *Node) version() int {
-	return max(int(n.view.version.Load()), int(n.bornVersion.Load()))
-}
-
-// outdated says why the cluster's version does not let a node in; nothing where it does.
-func (n *Node) outdated(h wire.Hello) string {
-	version, node, knows := n.version(), h.Peer.Node, max(h.Knows, 1)
-	if h.Version > core.ClusterVersion {
-		version, node, knows = h.Version, n.self.Node, core.ClusterVersion
-	}
-	if version <= knows {
-		return ""
-	}
-	return fmt.Sprintf("the cluster is at version %d, but the release on node %d supports up to %d; "+
-		"upgrade that node", version, node, knows)
-}
-
 func readHello(c net.Conn) (wire.Hello, error) {
 	b := make([]byte, wire.HelloMax)
 	if _, err := io.ReadFull(c, b[:wire.HelloPrefix]); err != nil {
@@ -131,6 +112,9 @@ func (n *Node) sayHello(to route, h wire.Hello, cfg *tls.Config) (net.Conn, wire
 		return nil, wire.Hello{}, err
 	}
 	back, err := readHello(c)
+	if err == nil {
+		err = n.checkRelease(back)
+	}
 	if err == nil && back.Refusal != wire.Accepted {
 		r := refusalIn(back)
 		_, _, named := splitHostName(to.address)
@@ -296,6 +280,9 @@ func (n *Node) greet(c net.Conn) {
 // judge says whether a Hello is accepted.
 func (n *Node) judge(h wire.Hello) (wire.Refusal, string) {
 	mine := n.cluster.Load()
+	if err := n.checkRelease(h); err != nil {
+		return wire.WrongVersion, err.Error()
+	}
 	if _, common := h.Common(); !common {
 		return wire.WrongVersion, fmt.Sprintf("the connecting node supports cluster protocol versions %d to %d, "+
 			"but node %d supports %d to %d", h.Oldest, h.Newest, n.self.Node, wire.VersionMin, wire.Version)

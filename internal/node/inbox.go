@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // inbox is where events wait for one loop. Adding never waits for room: lanes are held back by their
@@ -41,7 +42,12 @@ func (b *batch) add(e shard.Event) {
 	b.events = append(b.events, e)
 	switch e.Kind {
 	case shard.Asked:
-		b.messages += len(e.Ask.Appends) + len(e.Ask.Settles)
+		switch r := e.Ask.(type) {
+		case *request.Append:
+			b.messages += len(r.Appends)
+		case *request.Settle:
+			b.messages += len(r.Settles)
+		}
 	case shard.Message, shard.Flushed:
 		b.messages++
 		if endsSync(e.Msg) { // any number of messages may wait for it

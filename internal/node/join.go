@@ -87,6 +87,9 @@ func (n *Node) joinOnce(refusals *shut) (f found, waits, err error) {
 			problems = append(problems, fmt.Errorf("node %d: %w", ids[i], r.err))
 		case r.answer.Kind != core.OK:
 			problems = append(problems, fmt.Errorf("node %d: %s", ids[i], r.answer.Detail))
+		case r.answer.Cluster != 0 && r.hello.Version < core.OldestVersion:
+			problems = append(problems, fmt.Errorf("node %d: the cluster is at version %d, but joining requires %d; "+
+				"run `trine cluster raise`", ids[i], r.hello.Version, core.OldestVersion))
 		case r.answer.Cluster != 0 && f.cluster != 0 && r.answer.Cluster != f.cluster:
 			return found{}, nil, &core.Error{Op: "join cluster", Kind: core.Conflict, Detail: fmt.Sprintf(
 				"the configured peers belong to different clusters (node %d is in cluster %016x, but another peer is in cluster %016x); "+
@@ -96,7 +99,7 @@ func (n *Node) joinOnce(refusals *shut) (f found, waits, err error) {
 				born: r.hello.Version}
 		default:
 			p := r.answer.Peer
-			born = min(born, max(r.hello.Knows, 1))
+			born = min(born, r.hello.Knows)
 			empty = append(empty, core.Member{Node: p.Node, Disk: p.Disk, InSync: true})
 		}
 	}
@@ -250,7 +253,7 @@ func (n *Node) voters() []core.Member {
 
 // readMessage reads one message that stands alone on a connection.
 func readMessage(c net.Conn, version uint8) (core.Message, error) {
-	a := wire.Assembler{Version: version}
+	var a wire.Assembler
 	for {
 		b := make([]byte, wire.HeaderSize) // the assembler refers to earlier frames
 		if _, err := io.ReadFull(c, b); err != nil {

@@ -41,8 +41,8 @@ type laneReader struct {
 }
 
 func newLaneReader(l *lane) *laneReader {
-	r := &laneReader{lane: l, buffer: make([]byte, smallBuffer), assembler: wire.Assembler{Version: l.link.version,
-		Limit: l.link.limit, Interleaved: wire.Interleaves(l.link.version, l.kind)}}
+	r := &laneReader{lane: l, buffer: make([]byte, smallBuffer), assembler: wire.Assembler{
+		Limit: l.link.limit, Interleaved: wire.Interleaves(l.kind)}}
 	if l.kind == core.LaneBulk { // the control lane carries heartbeats, which must never wait for the disk
 		r.helper = helper{writes: true, takeOver: r.run}
 	} else {

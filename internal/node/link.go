@@ -21,28 +21,29 @@ const (
 
 // link is the connections to one run of a peer. It is established once, and ends as a whole.
 type link struct {
-	n       *Node
-	of      *peer
-	peer    core.Peer
-	lanes   []*lane                // the control lane, and then the bulk lanes
-	window  int64                  // of each bulk lane
-	version uint8                  // of frames and messages, as agreed
-	limit   int                    // of a message, in both directions
-	told    int                    // the cluster's version, as this side's Hello said
-	heard   atomic.Int64           // core.Time at which the peer last said anything
-	pending atomic.Int64           // the sum of the lanes' weights
-	unsent  atomic.Int64           // its part of memory.unsent
-	fullAt  atomic.Int64           // core.Time since which pending has exceeded its limit, or 0
-	stats   []core.ConnectionStats // see measureNetwork
-	once    sync.Once
-	done    chan struct{}
+	n        *Node
+	of       *peer
+	peer     core.Peer
+	lanes    []*lane                // the control lane, and then the bulk lanes
+	window   int64                  // of each bulk lane
+	version  uint8                  // of frames and messages, as agreed
+	limit    int                    // of a message, in both directions
+	told     int                    // the cluster's version, as this side's Hello said
+	reported int                    // and as the peer's Hello said
+	heard    atomic.Int64           // core.Time at which the peer last said anything
+	pending  atomic.Int64           // the sum of the lanes' weights
+	unsent   atomic.Int64           // its part of memory.unsent
+	fullAt   atomic.Int64           // core.Time since which pending has exceeded its limit, or 0
+	stats    []core.ConnectionStats // see measureNetwork
+	once     sync.Once
+	done     chan struct{}
 }
 
 func newLink(n *Node, of *peer, remote wire.Hello, told int, conns []net.Conn) *link {
 	p := remote.Peer
 	version, _ := remote.Common()
-	k := &link{n: n, of: of, peer: p, version: version, limit: remote.MessageLimit(), told: told, done: make(chan struct{}),
-		window: int64(max(windowBytes/(len(conns)-1), windowMin)), stats: make([]core.ConnectionStats, len(conns))}
+	k := &link{n: n, of: of, peer: p, version: version, limit: core.PeerMessageBytesMax, told: told, reported: remote.Version,
+		done: make(chan struct{}), window: int64(max(windowBytes/(len(conns)-1), windowMin)), stats: make([]core.ConnectionStats, len(conns))}
 	for i, c := range conns {
 		l := &lane{link: k, kind: min(core.Lane(i), core.LaneBulk), conn: rawsys.Wrap(c),
 			wake: make(chan struct{}, 1), paid: make(chan struct{}, 1),

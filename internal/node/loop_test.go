@@ -11,6 +11,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal"
 )
 
@@ -37,7 +38,7 @@ func TestEverythingQueuedDuringAFlushGoesInTheNext(t *testing.T) {
 		write(id, core.StreamID(id))
 	}
 	eventually(t, "all were decided", func() bool { return m.script.count("asked") == 5 }, m)
-	m.ask(&shard.Ask{})
+	m.ask(&request.Request{})
 	eventually(t, "the turn after", func() bool { return m.script.count("asked") == 6 }, m)
 	close(hold)
 	eventually(t, "all flushed", func() bool { return m.script.count("flushed 5") == 1 }, m)
@@ -127,7 +128,7 @@ func TestATickComesWhenItIsDue(t *testing.T) {
 		}
 	}
 	m.script.mu.Unlock()
-	m.ask(&shard.Ask{})
+	m.ask(&request.Request{})
 	eventually(t, "a tick", func() bool { return m.script.count("tick") > 0 }, m)
 	m.script.mu.Lock()
 	defer m.script.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -35,7 +36,7 @@ func TestShardLearnsOfStalledDiskThroughItsProbe(t *testing.T) {
 		out.WakeAt, out.ProbeDisk = now.Mono+2*measureGap, last.Pending < stall && last.Latency < stall
 	}
 	m.script.mu.Unlock()
-	m.ask(&shard.Ask{})
+	m.ask(&request.Request{})
 	eventually(t, "a measurement", func() bool { return m.script.count("measured") > 0 }, m)
 	disk.Inject(vfs.Fault{Op: vfs.OpSync, Delay: func() { <-hung }})
 	eventually(t, "a pending probe", measured(func() bool { return last.Pending >= stall }), m)

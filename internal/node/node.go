@@ -18,6 +18,7 @@ import (
 	"trine/internal/core/clustertime"
 	"trine/internal/core/recovery"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
 	"trine/internal/node/diskmon"
@@ -99,6 +100,8 @@ type Node struct {
 	cfg  Config
 	log  *slog.Logger
 	self core.Peer
+
+	diskVersion int // the format version of the data directory when it was opened
 
 	disk     disk
 	monitor  *diskmon.Monitor
@@ -212,7 +215,7 @@ func (n *Node) open() (*core.DiskReport, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.disk = d
+	n.disk, n.diskVersion = d, report.Version
 	n.runs.Store(&report.Runs)
 	n.self = core.Peer{Node: n.cfg.Node, Disk: report.Disk, Incarnation: core.Incarnation(drawID())}
 	if err := errors.Join(checkOwner(n.cfg.Dir, report, n.cfg.Node), n.checkRole(report)); err != nil {
@@ -272,9 +275,6 @@ func (n *Node) begin(ctx context.Context, report *core.DiskReport) error {
 	if f.cluster == 0 {
 		if f, err = n.join(ctx); err != nil {
 			return err
-		}
-		if n.cfg.Witness && f.born < witnessVersion {
-			return core.NeedsVersion("join as a witness", witnessVersion)
 		}
 		if err := errors.Join(n.markWitness(), writeVoters(n.cfg.FS, n.cfg.Dir, f)); err != nil {
 			return err
@@ -381,7 +381,7 @@ func (n *Node) DamagedStreams() []core.StreamID { return n.disk.DamagedStreams()
 func (n *Node) HandOver(ctx context.Context) error {
 	n.beginRun()
 	done := make(chan error, 1)
-	n.ask(&shard.Ask{Stop: true, Done: func(err error) { done <- err }})
+	n.ask(&request.Stop{Done: func(err error) { done <- err }})
 	select {
 	case err := <-done:
 		return err

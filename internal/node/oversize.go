@@ -9,7 +9,7 @@ import (
 	"trine/internal/util/uptime"
 )
 
-// refuseOversize handles a message that is too large for the peer, which normally runs an earlier release. Other
+// refuseOversize handles a message that is too large for a connection. Other
 // streams share the connection, so only the operation that needs the message fails.
 func (o *outbox) refuseOversize(l *lane, m core.Message, size *wire.SizeError) {
 	k := l.link
@@ -46,9 +46,6 @@ func (k *link) logOversize(m core.Message, stream core.StreamID, size *wire.Size
 	args := []any{"to", k.peer.String(), "type", fmt.Sprintf("%T", m), "bytes", size.Size, "limit", size.Limit, "times", times}
 	if name := k.n.view.streamName(stream); name != "" {
 		args = append(args, "stream", name)
-	}
-	if size.Size <= core.PeerMessageBytesMax {
-		args = append(args, "remedy", fmt.Sprintf("upgrade node %d", k.peer.Node))
 	}
 	k.n.log.Error("message is too large for peer", args...)
 }

@@ -237,7 +237,7 @@ func (p *peer) joined(k *link) bool {
 	p.link, p.last, p.told = k, k.peer, false
 	p.refusal, p.needsProbe, p.unanswered = refusal{}, false, false
 	p.n.linked.Store(true)
-	p.n.loops.putLink(shard.Event{Kind: shard.LinkUp, Peer: k.peer}, k)
+	p.n.loops.putLink(shard.Event{Kind: shard.LinkUp, Peer: k.peer, Version: k.reported}, k)
 	k.start()
 	p.n.log.Info("connected to peer", "peer", k.peer.String(), "address", p.address, "connections", len(k.lanes))
 	return true

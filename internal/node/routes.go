@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // handlers are functions of front ends, each for the streams below a prefix.
@@ -70,7 +71,7 @@ func (n *Node) OnVersion(changed func(version int)) {
 // forward has a front end route what a queue gives up, and tells the shard what became of it.
 func (n *Node) forward(f core.Forward) {
 	done := func(err error) {
-		n.ask(&shard.Ask{ForwardDone: &shard.ForwardDone{Stream: f.Stream.ID, Epoch: f.Stream.Epoch,
+		n.ask(&request.Forwarded{Args: &shard.ForwardDone{Stream: f.Stream.ID, Epoch: f.Stream.Epoch,
 			Offset: f.Offset, Err: err}})
 	}
 	if to, ok := n.forwards.of(core.OriginalName(f.Stream.Name)); ok {
@@ -83,7 +84,7 @@ func (n *Node) forward(f core.Forward) {
 // question has a front end answer a question.
 func (n *Node) question(q shard.Question) {
 	done := func(body []byte, err error) {
-		n.ask(&shard.Ask{Answered: &shard.Answered{Question: q, Body: body, Err: err}})
+		n.ask(&request.Answer{Args: &shard.Answered{Question: q, Body: body, Err: err}})
 	}
 	n.offerQuestion(q, len(q.Stream.Name), done)
 }

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // Streams is what exists: the view of it that front ends are given.
@@ -39,7 +40,7 @@ func (c Cluster) Now() core.Now { return c.n.now() }
 func (n *Node) Self() core.Peer { return n.self }
 
 // ask hands an ask to its loop. After Close it is dropped: no outcome comes.
-func (n *Node) ask(a *shard.Ask) {
+func (n *Node) ask(a request.Request) {
 	n.loops.queue(shard.Event{Kind: shard.Asked, Ask: a})
 	if n.coming.Load() == 0 {
 		n.loops.wake(nil)
@@ -51,12 +52,12 @@ func (n *Node) onLoop(fn func()) { n.loops.call(fn) }
 
 // Define makes a stream.
 func (s Streams) Define(d core.Definition, done func(*core.Stream, error)) {
-	s.n.ask(&shard.Ask{Define: &d, StreamDone: done})
+	s.n.ask(&request.Define{Args: &d, Done: done})
 }
 
 // Track updates and reads the IDs of a stream's named producers and its stored offsets.
 func (s Streams) Track(r core.TrackRequest, done func(core.Tracking, error)) {
-	s.n.ask(&shard.Ask{Track: &r, TrackDone: done})
+	s.n.ask(&request.Track{Args: &r, Done: done})
 }
 
 // Lookup gives a stream of this node's copy of the catalog, or nil.
@@ -64,7 +65,7 @@ func (s Streams) Lookup(name string) *core.Stream { return s.n.view.lookup(name)
 
 // Remove ends a stream.
 func (s Streams) Remove(name string, ifID core.StreamID, done func(error)) {
-	s.n.ask(&shard.Ask{Name: name, Remove: true, IfID: ifID, Done: done})
+	s.n.ask(&request.Remove{Name: name, IfID: ifID, Done: done})
 }
 
 // List gives the streams below prefix in the order of their names.
@@ -95,27 +96,27 @@ func (l Log) Append(as []core.Append) {
 
 // Read asks for batches.
 func (l Log) Read(r core.Read, done func([]core.ReadAnswer)) {
-	l.n.ask(&shard.Ask{Read: &r, ReadDone: done})
+	l.n.ask(&request.Read{Args: &r, Done: done})
 }
 
 // Find asks where something is.
 func (l Log) Find(f core.Find, done func(core.Found, error)) {
-	l.n.ask(&shard.Ask{Find: &f, FindDone: done})
+	l.n.ask(&request.Find{Args: &f, Done: done})
 }
 
 // Trim gives up records.
 func (l Log) Trim(t core.Trim, done func(core.Offset, error)) {
-	l.n.ask(&shard.Ask{Trim: &t, TrimDone: done})
+	l.n.ask(&request.Trim{Args: &t, Done: done})
 }
 
 // ExpireProducers removes idle producers from a stream that this node leads.
 func (n *Node) ExpireProducers(x core.ProducerExpiry, done func()) {
-	n.ask(&shard.Ask{Expire: &x, Done: func(error) { done() }})
+	n.ask(&request.ExpireProducers{Args: &x, Done: func(error) { done() }})
 }
 
 // Survey says how this node's copy of a stream is; of the catalog, how its leader's is.
 func (l Log) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
-	l.n.ask(&shard.Ask{Survey: &a, SurveyDone: func(v core.Survey, err error) {
+	l.n.ask(&request.Survey{Args: &a, Done: func(v core.Survey, err error) {
 		v.Bytes = l.n.disk.Bytes(a.Stream)
 		done(v, err)
 	}})
@@ -123,7 +124,7 @@ func (l Log) Survey(a core.SurveyAsk, done func(core.Survey, error)) {
 
 // Figures tells of all streams that this node leads.
 func (l Log) Figures(done func([]core.Figures)) {
-	l.n.ask(&shard.Ask{Figures: done, AddFigures: func(part []core.Figures) {
+	l.n.ask(&request.Figures{Done: done, Add: func(part []core.Figures) {
 		for i := range part {
 			part[i].Bytes = l.n.disk.Bytes(part[i].Stream)
 			l.n.addPending(part[i].Tier)
@@ -134,60 +135,62 @@ func (l Log) Figures(done func([]core.Figures)) {
 // SurveyLed calls each for every stream that this node leads, and then done. Both run on the control loop. The survey has
 // only the fields on the progress of replicas, and is valid only during the call.
 func (n *Node) SurveyLed(each func(*core.Stream, *core.Survey), done func(error)) {
-	n.ask(&shard.Ask{SurveyLed: each, Done: done})
+	n.ask(&request.SurveyLed{Each: each, Done: done})
 }
 
 // Progress reports the committed state of the streams that this node leads.
 func (l Log) Progress(a core.ProgressAsk, done func(core.ProgressReport, error)) {
-	l.n.ask(&shard.Ask{Progress: &a, ProgressDone: func(r core.ProgressReport) { done(r, nil) }})
+	l.n.ask(&request.Progress{Args: &a, Done: func(r core.ProgressReport) { done(r, nil) }})
 }
 
 // Ask asks the front end of the node that leads a stream.
 func (l Log) Ask(q core.Question, done func(answer []byte, err error)) {
-	l.n.ask(&shard.Ask{Question: &q, QuestionDone: done})
+	l.n.ask(&request.Question{Args: &q, Done: done})
 }
 
 // Attach asks a queue to lend to a consumer.
 func (q Queue) Attach(a core.Attach, h core.Holder, done func(error)) {
-	q.n.ask(&shard.Ask{Attach: &a, Holder: h, Done: done})
+	q.n.ask(&request.Attach{Args: &a, Holder: h, Done: done})
 }
 
 // Credit gives a consumer more to be lent.
-func (q Queue) Credit(c core.Credit) { q.n.ask(&shard.Ask{Credit: &c}) }
+func (q Queue) Credit(c core.Credit) { q.n.ask(&request.Credit{Args: &c}) }
 
 // Settle hands over settlements in order. The slice stays the caller's.
 func (q Queue) Settle(ss []core.Settle) {
-	q.n.ask(&shard.Ask{Settles: slices.Clone(ss)})
+	q.n.ask(&request.Settle{Settles: slices.Clone(ss)})
 }
 
 // Detach ends an attachment.
 func (q Queue) Detach(s core.StreamID, c core.ConsumerID, done func(error)) {
 	who := core.Consumer{Incarnation: q.n.self.Incarnation, ID: c}
-	q.n.ask(&shard.Ask{Detach: &core.DetachAsk{Stream: s, Consumer: who}, Done: done})
+	q.n.ask(&request.Detach{Args: &core.DetachAsk{Stream: s, Consumer: who}, Done: done})
 }
 
 // DetachGracefully ends an attachment without counting its deliveries as failed.
 func (q Queue) DetachGracefully(s core.StreamID, c core.ConsumerID, done func(error)) {
 	who := core.Consumer{Incarnation: q.n.self.Incarnation, ID: c}
-	q.n.ask(&shard.Ask{Detach: &core.DetachAsk{Stream: s, Consumer: who, Graceful: true}, Done: done})
+	q.n.ask(&request.Detach{Args: &core.DetachAsk{Stream: s, Consumer: who, Graceful: true}, Done: done})
 }
 
 // Inspect asks a queue of itself.
 func (q Queue) Inspect(s core.StreamID, done func(core.QueueInfo, error)) {
-	q.n.ask(&shard.Ask{Inspect: &core.InspectAsk{Stream: s}, InspectDone: done})
+	q.n.ask(&request.Inspect{Args: &core.InspectAsk{Stream: s}, Done: done})
 }
 
 // Purge drops a queue's ready messages.
 func (q Queue) Purge(a core.PurgeAsk, done func(int64, error)) {
-	q.n.ask(&shard.Ask{Purge: &a, PurgeDone: done})
+	q.n.ask(&request.Purge{Args: &a, Done: done})
 }
 
 // Adopt applies the state of another cluster's queue to a following queue.
-func (q Queue) Adopt(a core.Adoption, done func(error)) { q.n.ask(&shard.Ask{Adopt: &a, Done: done}) }
+func (q Queue) Adopt(a core.Adoption, done func(error)) {
+	q.n.ask(&request.Adopt{Args: &a, Done: done})
+}
 
 // Put takes several changes, all or nothing.
 func (c Cluster) Put(cs []core.Change, done func(core.Revision, error)) {
-	c.n.ask(&shard.Ask{Put: cs, PutDone: done})
+	c.n.ask(&request.Put{Changes: cs, Done: done})
 }
 
 // Get gives a document of this node's copy of the catalog.
@@ -215,16 +218,16 @@ func (c Cluster) Version() int { return int(c.n.view.version.Load()) }
 
 // Move puts a stream's copies on other nodes.
 func (c Cluster) Move(name string, to []core.NodeID, done func(error)) {
-	c.n.ask(&shard.Ask{Name: name, Move: to, Done: done})
+	c.n.ask(&request.Move{Name: name, To: to, Done: done})
 }
 
 // Sync calls done once this node's copy of the catalog has all that was agreed
 // before the call.
-func (c Cluster) Sync(done func(error)) { c.n.ask(&shard.Ask{Sync: true, Done: done}) }
+func (c Cluster) Sync(done func(error)) { c.n.ask(&request.Sync{Done: done}) }
 
 // SyncFor is like Sync, but is a request for one stream, so it does not pause the other loops.
 func (c Cluster) SyncFor(id core.StreamID, done func(error)) {
-	c.n.ask(&shard.Ask{SyncFor: max(id, core.CatalogStream+1), Done: done}) // lower IDs have no data shard
+	c.n.ask(&request.Sync{For: max(id, core.CatalogStream+1), Done: done}) // lower IDs have no data shard
 }
 
 // Members is who belongs to the cluster, for front ends.
@@ -238,12 +241,12 @@ func (m Members) All() []core.NodeInfo { return m.n.view.allNodes(true) }
 
 // Operate carries out what an operator asked of the cluster.
 func (m Members) Operate(o core.Operation, done func(error)) {
-	m.n.ask(&shard.Ask{Operate: &o, Done: done})
+	m.n.ask(&request.Operate{Args: &o, Done: done})
 }
 
 // Leaving says what is left on a node.
 func (m Members) Leaving(id core.NodeID, done func(core.Leaving, error)) {
-	m.n.ask(&shard.Ask{Leaving: id, LeavingDone: func(l core.Leaving, err error) {
+	m.n.ask(&request.Leaving{Node: id, Done: func(l core.Leaving, err error) {
 		if id == m.n.self.Node {
 			l.Bytes = m.n.stored()
 		}
@@ -253,7 +256,7 @@ func (m Members) Leaving(id core.NodeID, done func(core.Leaving, error)) {
 
 // Remains says what this node's copy has of a stream under Raft.
 func (m Members) Remains(stream string, done func(core.Remains, error)) {
-	m.n.ask(&shard.Ask{Remains: stream, RemainsDone: done})
+	m.n.ask(&request.Remains{Name: stream, Done: done})
 }
 
 // stored counts the bytes of the streams of which this disk has a copy.
@@ -267,16 +270,16 @@ func (n *Node) stored() (bytes int64) {
 }
 
 // Copying limits how fast streams' bodies are copied from and to this node.
-func (n *Node) Copying(c core.Copying) { n.ask(&shard.Ask{Copying: &c}) }
+func (n *Node) Copying(c core.Copying) { n.ask(&request.LimitCopying{Args: &c}) }
 
 // KeepSettled has this node's disk keep, for so long from now on, what is settled meanwhile: it can
 // still be read by its offset. done is called once that is so.
 func (n *Node) KeepSettled(d core.Time, done func(error)) {
-	n.ask(&shard.Ask{KeepSettled: d, Done: done})
+	n.ask(&request.KeepSettled{For: d, Done: done})
 }
 
 // Resume ends the pause that shard.Options.PauseKey causes.
-func (n *Node) Resume() { n.ask(&shard.Ask{Resume: true}) }
+func (n *Node) Resume() { n.ask(&request.Resume{}) }
 
 // Documents gives the documents of this node's copy of the catalog whose keys begin with prefix,
 // in the order of their keys.

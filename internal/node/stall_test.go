@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -92,7 +93,7 @@ func replacesReader(t *testing.T, use string) bool {
 	tookOver, replaced := make(chan struct{}), make(chan bool, 1)
 	go func() {
 		m.Work().Begin()
-		m.ask(&shard.Ask{})
+		m.ask(&request.Request{})
 		replaced <- m.Work().End(func() { close(tookOver) })
 	}()
 	select {
@@ -123,7 +124,7 @@ func TestCallerThatCannotBeReplacedLeavesTheDiskAlone(t *testing.T) {
 		}
 	})
 	m.Work().Begin()
-	m.ask(&shard.Ask{})
+	m.ask(&request.Request{})
 	m.Work().End(nil)
 	eventually(t, "the write begins", func() bool { return hang.waiting.Load() == 1 }, m)
 }

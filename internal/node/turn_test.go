@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/util/ticks"
 )
 
@@ -217,7 +218,7 @@ func TestBarrierTakesOverAllThatDataLoopsOwe(t *testing.T) {
 		s.deliver(b, []shard.Event{message}, 7)
 		m.disks.unsynced[0].start([]core.Write{{Stream: 1}}, false)
 		m.disks.unsynced[0].carry()
-		m.ask(&shard.Ask{Appends: make([]core.Append, 10), Settles: make([]core.Settle, 20)})
+		m.ask(&request.Request{Appends: make([]core.Append, 10), Settles: make([]core.Settle, 20)})
 		check(t, "messages", list(s.data[0].inbox.messages.Load(), s.data[1].inbox.messages.Load(), s.control.inbox.ready.Load()), "35 35 false")
 		s.queue(shard.Event{Gone: true})
 		s.queue(message)
@@ -256,12 +257,12 @@ func TestHelperStopsAfterItsShareOrWithTheLoops(t *testing.T) {
 	wake := m.loops.control.inbox.wake
 	m.script.turn = func(_ core.Now, _ []shard.Event, out *turn) { out.Posts = append(out.Posts, shard.Event{}) }
 	m.Work().Begin()
-	m.ask(&shard.Ask{})
+	m.ask(&request.Request{})
 	check(t, "woken before End", signaled(wake), false)
 	m.Work().End(nil)
 	check(t, "after End", list(len(m.script.events()), m.done.Load(), signaled(wake)), list(helpRoundsMax, helpRoundsMax+1, true))
 	m.loops.ended = true
-	m.ask(&shard.Ask{})
+	m.ask(&request.Request{})
 	m.help(helper{})
 	check(t, "after the loops have ended", list(len(m.script.events()), signaled(wake)), list(helpRoundsMax, true))
 
@@ -294,7 +295,7 @@ func TestHelpersHandOffAtTheLimitsOfPressure(t *testing.T) {
 }
 
 // setFields returns the names of the fields that a request has set.
-func setFields(a *shard.Ask) string {
+func setFields(a request.Request) string {
 	var names []string
 	for field, value := range reflect.ValueOf(*a).Fields() {
 		if !value.IsZero() {
@@ -305,7 +306,7 @@ func setFields(a *shard.Ask) string {
 }
 
 // lastAsk returns the only event in an idle node's inbox, which must be a request.
-func (m *member) lastAsk(t *testing.T) *shard.Ask {
+func (m *member) lastAsk(t *testing.T) request.Request {
 	t.Helper()
 	es := m.takeEvents()
 	if len(es) != 1 || es[0].Ask == nil {

@@ -14,9 +14,6 @@ import (
 // one that was a witness's lacks all messages, and one that was not is counted on for what it has.
 const witnessName = "witness"
 
-// witnessVersion is that of the first clusters that know witnesses.
-const witnessVersion = 2
-
 const witnessText = "This data directory belongs to a witness, which votes but stores no messages (trine serve --roles witness).\n"
 
 // markWitness says in a new data directory what it is.

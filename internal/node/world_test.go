@@ -17,6 +17,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/front/fronttest/leaks"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
@@ -407,7 +408,7 @@ func (m *member) run(do func(out *shard.Turn)) {
 	m.script.mu.Lock()
 	m.script.do = append(m.script.do, do)
 	m.script.mu.Unlock()
-	m.ask(&shard.Ask{})
+	m.ask(&request.Request{})
 }
 
 // sync waits until the loop has worked off what came before.

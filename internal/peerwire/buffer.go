@@ -46,12 +46,12 @@ func (b *Buffer) Reset() {
 
 // Add encodes m. The caller may then modify m, except for the data of its entries, batches and records.
 // A message above the limit is rejected with a *SizeError, and leaves the buffer unchanged.
-func (b *Buffer) Add(version uint8, m core.Message) error {
+func (b *Buffer) Add(m core.Message) error {
 	var header [HeaderSize]byte
 	c := &b.coder
 	start, earlier := len(c.b), len(c.references)
 	c.b, c.refers = append(c.b, header[:]...), true
-	c.encode(version, m)
+	c.encode(m)
 	size := len(c.b) - start - HeaderSize
 	for _, r := range c.references[earlier:] {
 		size += len(r.data)

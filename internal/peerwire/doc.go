@@ -19,14 +19,14 @@
 //	CRC32C   of version, kind and payload
 //
 // A frame is limited to 16 KiB on the control lane and 256 KiB on a bulk lane. A message is limited to
-// [Hello.MessageLimit] on a lane, and to [MessageMax] elsewhere.
+// core.PeerMessageBytesMax on a lane, and to [MessageMax] elsewhere.
 //
-// The parts of a message are consecutive. Since version 8, a bulk lane sends messages of 2 MiB or more in fragments
+// The parts of a message are consecutive. A bulk lane sends messages of 2 MiB or more in fragments
 // instead, one message at a time. Other messages may pass between the fragments (sendqueue.go).
 //
 // A message is a type byte followed by its fields, in the order of their declaration in package core. Integers are
 // varints (zigzag if they may be negative), random IDs take 8 bytes, byte slices are prefixed with their length plus
-// one (0 for nil), and lists with their count. These positional fields never change. Since version 7, numbered
+// one (0 for nil), and lists with their count. These positional fields never change. Numbered
 // fields (core/wire) may follow, and a receiver skips those that it does not know. Callbacks and the caller's token
 // are not transmitted.
 //

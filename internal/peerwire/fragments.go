@@ -59,5 +59,5 @@ func (a *Assembler) addFragment(payload []byte) (core.Message, error) {
 	}
 	message := l.joined
 	*l = fragments{}
-	return Decode(message, a.Version)
+	return Decode(message)
 }

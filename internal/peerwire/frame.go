@@ -14,11 +14,8 @@ import (
 // oldest. The two sides of a connection speak the newest that both know (Hello.Common).
 const (
 	Version    = 8
-	VersionMin = 6
+	VersionMin = 8
 )
-
-// versionFragments is the first version in which a bulk lane may carry fragments.
-const versionFragments = 8
 
 // HeaderSize is the length of a frame without its payload.
 const HeaderSize = 10
@@ -66,7 +63,7 @@ func AppendGo(dst []byte, version uint8) []byte {
 // back as it was.
 func AppendFrames(dst []byte, version uint8, l core.Lane, m core.Message) ([]byte, error) {
 	var b Buffer
-	err := b.Add(version, m)
+	err := b.Add(m)
 	for _, part := range b.Seal(version, l) {
 		dst = append(dst, part...)
 	}
@@ -116,9 +113,8 @@ func partsMax(size int) int { return size/(ControlMax-HeaderSize) + 1 }
 
 // Assembler joins the parts of messages. It serves one connection.
 type Assembler struct {
-	Version     uint8 // which the connection speaks
-	Limit       int   // of one message; 0 means MessageMax
-	Interleaved bool  // it accepts fragments; see Interleaves
+	Limit       int  // of one message; 0 means MessageMax
+	Interleaved bool // it accepts fragments; see Interleaves
 	parts       [][]byte
 	size        int
 	large       fragments
@@ -133,7 +129,7 @@ func (a *Assembler) Incomplete() bool { return len(a.parts) > 0 }
 func (a *Assembler) Add(f Frame) (core.Message, error) {
 	switch {
 	case f.kind == frameWhole && !a.Incomplete():
-		return decode(f.payload, a.Version, true)
+		return decode(f.payload, true)
 	case f.kind == frameAnnounce && a.Interleaved && !a.Incomplete():
 		return nil, a.announce(f.payload)
 	case f.kind == frameFragment && a.Interleaved && !a.Incomplete():
@@ -154,7 +150,7 @@ func (a *Assembler) Add(f Frame) (core.Message, error) {
 			b = record.AppendBytes(b, part)
 		}
 		a.parts, a.size = core.Emptied(a.parts), 0
-		return Decode(b, a.Version)
+		return Decode(b)
 	}
 	return nil, fmt.Errorf("read message: unexpected frame type %d", f.kind)
 }

@@ -36,12 +36,12 @@ func FuzzDecode(f *testing.F) {
 		f.Add(Append(nil, m))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		m, err := Decode(b, Version)
+		m, err := Decode(b)
 		if err != nil {
 			return
 		}
 		once := Append(nil, m)
-		m, err = Decode(once, Version)
+		m, err = Decode(once)
 		if err != nil {
 			t.Fatalf("what was decoded does not decode again: %v", err)
 		}

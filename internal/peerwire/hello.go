@@ -88,21 +88,12 @@ type Hello struct {
 
 	Probe ProbeMode
 
-	// Endpoint is the IP address and port at which the caller listens, as it sees them. It is empty in an answer, and
-	// in the Hello of a release before 0.8.0.
+	// Endpoint is the IP address and port at which the caller listens, as it sees them. It is empty in an answer.
 	Endpoint string
 }
 
 // BulkCount returns h.Bulk, or 1 if the sender's release does not know that field.
 func (h Hello) BulkCount() int { return max(h.Bulk, 1) }
-
-// MessageLimit returns the size of the largest message that the sender of h accepts on a lane.
-func (h Hello) MessageLimit() int {
-	if h.Knows < core.LargeEntriesVersion {
-		return MessageMax
-	}
-	return core.PeerMessageBytesMax
-}
 
 func (h *Hello) fields(c *wire.Coder) {
 	wire.Int(c, 1, &h.Knows)

@@ -149,7 +149,7 @@ func TestEveryMessageComesBackAsItWasSent(t *testing.T) {
 		t.Run(fmt.Sprintf("%T", newMessage(kind)), rapid.MakeCheck(func(t *rapid.T) {
 			m := drawMessage(t, kind)
 			b := Append(nil, m)
-			got, err := Decode(b, Version)
+			got, err := Decode(b)
 			if err != nil {
 				t.Fatalf("decode %#v: %v", m, err)
 			}
@@ -161,7 +161,7 @@ func TestEveryMessageComesBackAsItWasSent(t *testing.T) {
 			}
 			old := len(appendFor(nil, versionAdded-1, m)) // where added fields begin
 			for cut := range len(b) {
-				less, err := Decode(b[:cut], Version)
+				less, err := Decode(b[:cut])
 				if err == nil && (cut < old || !bytes.Equal(Append(nil, less), b[:cut])) { // else it has fewer added fields
 					t.Fatalf("the first %d of %d bytes of %T decode as well", cut, len(b), m)
 				}
@@ -314,7 +314,7 @@ func TestACountIsCheckedBeforeItAllocates(t *testing.T) {
 	b := Append(nil, &core.Holds{})
 	b = append(b[:1], 0xff, 0xff, 0xff, 0xff, 0x7f)
 	if n := testing.AllocsPerRun(10, func() {
-		if _, err := Decode(b, Version); err == nil {
+		if _, err := Decode(b); err == nil {
 			t.Error("a count without content is accepted")
 		}
 	}); n > 8 {
@@ -325,7 +325,7 @@ func TestACountIsCheckedBeforeItAllocates(t *testing.T) {
 func TestAnErrorsCauseTravelsAsText(t *testing.T) {
 	b := Append(nil, &core.Response{Err: &core.Error{Op: "append", Kind: core.Full, Detail: "2 left",
 		Err: errors.New("no space")}})
-	m, err := Decode(b, Version)
+	m, err := Decode(b)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -334,7 +334,7 @@ func TestAnErrorsCauseTravelsAsText(t *testing.T) {
 		t.Errorf("got %v", e)
 	}
 	b = Append(nil, &core.Response{Body: &core.ReadDone{Parts: []core.ReadAnswer{{Err: errors.New("odd")}}}})
-	if m, err = Decode(b, Version); err != nil {
+	if m, err = Decode(b); err != nil {
 		t.Fatal(err)
 	}
 	if got := m.(*core.Response).Body.(*core.ReadDone).Parts[0].Err; core.KindOf(got) != core.Unknown ||
@@ -379,13 +379,13 @@ func TestAddedFieldsOfNewerProgramsAreSkipped(t *testing.T) {
 	m := &core.Beat{Seq: 3, Sent: 4}
 	number := uint64(5)
 	b := wire.Append(Append(nil, m), func(c *wire.Coder) { wire.Uint(c, 99, &number) })
-	if got, err := Decode(b, Version); err != nil || !reflect.DeepEqual(got, m) {
+	if got, err := Decode(b); err != nil || !reflect.DeepEqual(got, m) {
 		t.Errorf("got %#v, %v", got, err)
 	}
 	if _, err := Decode(b, 6); err == nil {
 		t.Error("version 6 has no added fields, and they are accepted")
 	}
-	if _, err := Decode(b[:len(b)-1], Version); err == nil {
+	if _, err := Decode(b[:len(b)-1]); err == nil {
 		t.Error("half a field is accepted")
 	}
 }

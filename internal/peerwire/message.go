@@ -29,8 +29,8 @@ const (
 	kindFillAck
 )
 
-// MessageMax is the size limit of an encoded message that every release accepts. See also Hello.MessageLimit.
-const MessageMax = core.LegacyPeerMessageBytesMax
+// MessageMax is the size limit of an encoded message outside a lane. On a lane, it is core.PeerMessageBytesMax.
+const MessageMax = 64 << 20
 
 // A SizeError means that a message exceeds its connection's limit.
 type SizeError struct{ Size, Limit int }
@@ -39,37 +39,28 @@ func (e *SizeError) Error() string {
 	return fmt.Sprintf("message is too large: %d bytes (maximum %d)", e.Size, e.Limit)
 }
 
-// Append appends the bytes of m to dst, in the newest version.
-func Append(dst []byte, m core.Message) []byte { return appendFor(dst, Version, m) }
-
-// appendFor appends the bytes of m for a peer that speaks a version.
-func appendFor(dst []byte, version uint8, m core.Message) []byte {
+// Append appends the bytes of m to dst.
+func Append(dst []byte, m core.Message) []byte {
 	c := coder{b: dst}
-	c.encode(version, m)
+	c.encode(m)
 	return c.b
 }
 
 // encode writes the type and all fields of m.
-func (c *coder) encode(version uint8, m core.Message) {
+func (c *coder) encode(m core.Message) {
 	k := messageKind(m)
 	core.Assert(k != 0, "no encoding for message type %T", m)
 	c.b = append(c.b, k)
 	c.message(m)
-	if version >= versionAdded {
-		c.b = appendAdded(c.b, m)
-	}
+	c.b = appendAdded(c.b, m)
 }
-
-// versionAdded is the first version in which a message may end with fields by their numbers
-// (core/wire). What stands before them is as version 6 had it, and stays so.
-const versionAdded = 7
 
 // Decode gives the message that b holds and nothing else. Its byte fields alias b. Added fields
 // that this program does not know are skipped.
-func Decode(b []byte, version uint8) (core.Message, error) { return decode(b, version, false) }
+func Decode(b []byte) (core.Message, error) { return decode(b, false) }
 
 // decode is like Decode, but if transient is set, the message does not alias b.
-func decode(b []byte, version uint8, transient bool) (core.Message, error) {
+func decode(b []byte, transient bool) (core.Message, error) {
 	if len(b) == 0 {
 		return nil, fmt.Errorf("decode message: %w", errShort)
 	}
@@ -80,7 +71,7 @@ func decode(b []byte, version uint8, transient bool) (core.Message, error) {
 	c := coder{b: b[1:], read: true, transient: transient}
 	c.message(m)
 	err := c.end()
-	if c.err == nil && version >= versionAdded && len(c.b) > 0 {
+	if c.err == nil && len(c.b) > 0 {
 		if c.transient {
 			c.b = bytes.Clone(c.b)
 		}

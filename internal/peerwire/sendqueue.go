@@ -13,9 +13,7 @@ import (
 const fragmentMax = BulkMax - HeaderSize
 
 // Interleaves reports whether a connection may carry fragments, between which other messages pass.
-func Interleaves(version uint8, l core.Lane) bool {
-	return version >= versionFragments && l == core.LaneBulk
-}
+func Interleaves(l core.Lane) bool { return l == core.LaneBulk }
 
 // A SendQueue holds the messages that wait for one connection. If the connection [Interleaves], it sends its large
 // messages one after another in fragments, and lets small messages pass them. Messages with the same [pace.OrderKey]
@@ -54,11 +52,11 @@ func (q *SendQueue) Add(m core.Message) error {
 	}
 	before, start, references := b.size, len(b.coder.b), len(b.coder.references)
 	b.Limit = q.Limit
-	if err := b.Add(q.Version, m); err != nil {
+	if err := b.Add(m); err != nil {
 		return err
 	}
 	size := b.size - before - HeaderSize
-	if size < pace.LargeBytes || !Interleaves(q.Version, q.Lane) {
+	if size < pace.LargeBytes || !Interleaves(q.Lane) {
 		q.size += HeaderSize + size
 		if blocker != nil {
 			_, single := pace.OrderKey(m)

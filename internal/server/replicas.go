@@ -33,9 +33,9 @@ func (c *config) wantedReplicas(nodes int) (want, version int) {
 	delete(peers, core.NodeID(c.Node))
 	switch {
 	case c.Replicas != 0:
-		return c.Replicas, core.DefaultReplicasVersion
+		return c.Replicas, core.OldestVersion
 	case c.InitialReplicas == 1:
-		return 1, core.DefaultReplicasVersion
+		return 1, core.OldestVersion
 	case c.InitialReplicas != 0 || nodes > 1 || len(peers) > 0:
 		return replicas.Recommended, core.SafeDefaultsVersion
 	}
@@ -63,9 +63,6 @@ func (s *server) applyReplicas() (stop func()) {
 		case <-ended:
 		case <-time.After(memberMax):
 		}
-	} else if s.config.Replicas > 1 {
-		s.log.Warn("--replicas takes effect when the cluster version is raised; upgrade all nodes, and run trine cluster raise",
-			"required_version", version)
 	}
 	return func() {
 		cancel()

@@ -252,9 +252,13 @@ func (s *server) startNode(ctx context.Context, c node.Config) error {
 		if err != nil {
 			return err
 		}
-		awaitMember(ctx, seam{n, n.Log()}, n.Done())
-		if s.node = n; !errors.Is(n.Err(), node.ErrForgot) {
-			return nil
+		s.node = n
+		err = n.AwaitUpgrade(ctx)
+		if err == nil {
+			awaitMember(ctx, seam{n, n.Log()}, n.Done())
+		}
+		if !errors.Is(n.Err(), node.ErrForgot) {
+			return err
 		}
 		n.Close()
 	}

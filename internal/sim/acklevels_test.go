@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // levelProducer appends single records at a node, and remembers the end of those that were acknowledged.
@@ -30,7 +30,7 @@ func (p *levelProducer) Appended(token uint64, a core.Appended, err error) {
 }
 
 func (p *levelProducer) send(n *Node, level core.Ack) {
-	n.Ask(&shard.Ask{Appends: []core.Append{{Stream: p.stream, Origin: core.OriginClient, Ack: level, To: p, Token: uint64(level),
+	n.Ask(&request.Append{Appends: []core.Append{{Stream: p.stream, Origin: core.OriginClient, Ack: level, To: p, Token: uint64(level),
 		Batch: batch(p.t, "x")}}})
 }
 

@@ -7,7 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/catalog"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/stream"
 )
 
@@ -89,7 +89,7 @@ func (r *runner) loseGroups(left *Node) bool {
 func (r *runner) goesAlone(n *Node, s *subject) bool {
 	w := r.w
 	has, err := core.Remains{}, error(nil)
-	n.Ask(&shard.Ask{Remains: s.name, RemainsDone: func(x core.Remains, e error) { has, err = x, e }})
+	n.Ask(&request.Remains{Name: s.name, Done: func(x core.Remains, e error) { has, err = x, e }})
 	if !w.Until(10*core.Second, func() bool { return err != nil || has.Votes > 0 }) || err != nil {
 		r.fail(Stuck, "%s: node %d does not say what it has: %v", s.name, n.ID, err)
 		return false
@@ -97,7 +97,7 @@ func (r *runner) goesAlone(n *Node, s *subject) bool {
 	s.forgive(&has, n.values(s))
 	for try := 0; ; try++ {
 		answered := false
-		n.Ask(&shard.Ask{Operate: &core.Operation{Elect: &core.Elect{Stream: s.name, Node: n.ID, Force: true}},
+		n.Ask(&request.Operate{Args: &core.Operation{Elect: &core.Elect{Stream: s.name, Node: n.ID, Force: true}},
 			Done: func(e error) { answered, err = true, e }})
 		if try == 0 && w.chance(50) { // it dies at some point of that
 			w.Run(w.between(0, 300*core.Millisecond))

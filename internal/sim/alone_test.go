@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // elect has a node's copy of a stream go on without its group.
@@ -13,7 +13,7 @@ func elect(t *testing.T, w *World, n *Node, name string, force bool) error {
 	t.Helper()
 	var err error
 	done := false
-	n.Ask(&shard.Ask{Operate: &core.Operation{Elect: &core.Elect{Stream: name, Node: n.ID, Force: force}},
+	n.Ask(&request.Operate{Args: &core.Operation{Elect: &core.Elect{Stream: name, Node: n.ID, Force: force}},
 		Done: func(e error) { err, done = e, true }})
 	if !w.Until(10*core.Second, func() bool { return done }) {
 		t.Fatal("no answer")
@@ -100,7 +100,7 @@ func TestACopyThatGoesOnAloneKeepsWhatItHas(t *testing.T) {
 	w.Nodes[2].Kill("test")
 	w.Run(5 * core.Second)
 	var r core.Remains
-	w.Nodes[1].Ask(&shard.Ask{Remains: "s", RemainsDone: func(x core.Remains, err error) { r = x }})
+	w.Nodes[1].Ask(&request.Remains{Name: "s", Done: func(x core.Remains, err error) { r = x }})
 	w.Run(100 * core.Millisecond)
 	if r.Held != 1 || r.End != 2 || r.Votes != 3 || len(r.Away) != 2 || r.Leader != 0 {
 		t.Fatalf("the copy has %+v", r)

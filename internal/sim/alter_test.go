@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // walk changes a stream's kind from one to the next while clients are at work, and
@@ -22,8 +22,8 @@ func (r *runner) walk(queue bool, kinds []core.Policy) {
 		lead, second, _ := r.leader(s)
 		gen := lead.Streams["s"].Gen
 		asked := w.Nodes[i%3]
-		asked.Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &k},
-			StreamDone: func(_ *core.Stream, err error) { w.trace("altered to %s: %v", k.Mode(), err) }})
+		asked.Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: &k},
+			Done: func(_ *core.Stream, err error) { w.trace("altered to %s: %v", k.Mode(), err) }})
 		w.Run(w.between(0, 20*core.Millisecond))
 		victim := lead
 		if w.chance(30) {
@@ -50,8 +50,8 @@ func (r *runner) walk(queue bool, kinds []core.Policy) {
 		// The command may have gone with the node that took it: it is asked again, as an
 		// operator does who was not answered.
 		w.fired("asked again")
-		w.Nodes[(i+1)%3].Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &k},
-			StreamDone: func(*core.Stream, error) {}})
+		w.Nodes[(i+1)%3].Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: &k},
+			Done: func(*core.Stream, error) {}})
 		if !w.Until(8*core.Second, changed) {
 			r.fail(Stuck, "it does not become %s: %+v", k.Mode(), w.Nodes[0].Streams["s"])
 			return
@@ -104,10 +104,10 @@ func TestAStreamChangesItsKindWhileItsLeaderHandsOver(t *testing.T) {
 		define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.Majority(3), At: []core.NodeID{2, 3, 1}})
 		ledEverywhere(w, "s")
 		w.Run(200 * core.Millisecond)
-		w.Nodes[1].Ask(&shard.Ask{Stop: true, Done: func(error) {}})
+		w.Nodes[1].Ask(&request.Stop{Done: func(error) {}})
 		w.Run(after)
-		w.Nodes[0].Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &to},
-			StreamDone: func(*core.Stream, error) {}})
+		w.Nodes[0].Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: &to},
+			Done: func(*core.Stream, error) {}})
 		if !w.Until(5*core.Second, func() bool {
 			s := w.Nodes[0].Streams["s"]
 			return s.Policy == to && !s.Changing && s.Leader != 0

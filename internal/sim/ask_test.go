@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestAQuestionToANodeThatFellSilentIsAnswered: a connection that carries nothing can stand
@@ -18,7 +18,7 @@ func TestAQuestionToANodeThatFellSilentIsAnswered(t *testing.T) {
 	ask := func() *error {
 		told := new(error)
 		*told = errWaits
-		n.Ask(&shard.Ask{Inspect: &core.InspectAsk{Stream: st.ID}, InspectDone: func(_ core.QueueInfo, err error) {
+		n.Ask(&request.Inspect{Args: &core.InspectAsk{Stream: st.ID}, Done: func(_ core.QueueInfo, err error) {
 			*told = err
 		}})
 		return told
@@ -51,11 +51,11 @@ func TestWhoWaitsForAMessageGetsItFromTheNextLeader(t *testing.T) {
 			t.Fatal("node 2 does not lead")
 		}
 		var as []core.ReadAnswer
-		w.Nodes[at].Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1 << 20}},
-			BytesMin: 1, BytesMax: 1 << 20, Wait: 30 * core.Second}, ReadDone: func(x []core.ReadAnswer) { as = x }})
+		w.Nodes[at].Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1 << 20}},
+			BytesMin: 1, BytesMax: 1 << 20, Wait: 30 * core.Second}, Done: func(x []core.ReadAnswer) { as = x }})
 		w.Run(core.Second)
 		silence(w, 2, true)
-		w.Nodes[at].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+		w.Nodes[at].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
 			Records: []core.Record{{Stamp: -1, Value: []byte("next")}}}}})
 		if !w.Until(3*core.Second, func() bool { return as != nil }) {
 			t.Fatalf("the reader on node %d has no answer after three seconds", at+1)
@@ -79,14 +79,14 @@ func TestAQueueThatIsBeingRemovedIsNotThere(t *testing.T) {
 	n := w.Nodes[0]
 	c := attach(t, w, n, st, 1, 3, false)
 	left := false
-	n.Ask(&shard.Ask{Detach: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: 1}}, Done: func(error) { left = true }})
+	n.Ask(&request.Detach{Args: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: 1}}, Done: func(error) { left = true }})
 	if !w.Until(core.Second, func() bool { return left }) {
 		t.Fatal("the consumer was not told that it left")
 	}
 	told := errWaits
-	n.Ask(&shard.Ask{Inspect: &core.InspectAsk{Stream: st.ID}, InspectDone: func(_ core.QueueInfo, err error) { told = err }})
+	n.Ask(&request.Inspect{Args: &core.InspectAsk{Stream: st.ID}, Done: func(_ core.QueueInfo, err error) { told = err }})
 	late := errWaits
-	n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: 2, Messages: 1}, Holder: c, Done: func(err error) { late = err }})
+	n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: 2, Messages: 1}, Holder: c, Done: func(err error) { late = err }})
 	if !w.Until(5*core.Second, func() bool { return told != errWaits && late != errWaits }) {
 		t.Fatalf("no answer: %v, %v", told, late)
 	}
@@ -109,15 +109,15 @@ func TestWhoAsksForAMessageGetsWhatWasWrittenBefore(t *testing.T) {
 		for id, n := range w.Nodes {
 			g, here := &getter{}, core.ConsumerID(id+1)
 			attached := false
-			n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: here, Aside: true},
+			n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: here, Aside: true},
 				Holder: g, Done: func(err error) { attached = err == nil }})
 			if !w.Until(core.Second, func() bool { return attached }) {
 				t.Fatalf("%s: node %d does not attach", name, n.ID)
 			}
-			n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+			n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
 				Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 			w.Run(30 * core.Microsecond) // it has left, or is appended
-			n.Ask(&shard.Ask{Credit: &core.Credit{Stream: st.ID, Consumer: here, Messages: 1, Drain: true}})
+			n.Ask(&request.Credit{Args: &core.Credit{Stream: st.ID, Consumer: here, Messages: 1, Drain: true}})
 			if !w.Until(core.Second, func() bool { return len(g.told) == 2 }) || g.told[0] != "x" {
 				t.Errorf("%s, led by node %d: node %d was told %q", name, w.Nodes[0].Streams[name].Leader, n.ID, g.told)
 			}

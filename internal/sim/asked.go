@@ -3,6 +3,7 @@ package sim
 import (
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // asked has a node's front end answer questions, in its own time.
@@ -15,7 +16,7 @@ func (n *Node) asked(qs []shard.Question) {
 		b, err := n.answers(q)
 		n.w.After(n.w.between(0, 5*core.Millisecond), func() {
 			if n.run == run {
-				n.Ask(&shard.Ask{Answered: &shard.Answered{Question: q, Body: b, Err: err}})
+				n.Ask(&request.Answer{Args: &shard.Answered{Question: q, Body: b, Err: err}})
 			}
 		})
 	}

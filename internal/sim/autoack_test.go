@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestNoAckGetsLoseNothingWhileTheLeaderChanges: a client on each node takes message after message with
@@ -21,7 +21,7 @@ func TestNoAckGetsLoseNothingWhileTheLeaderChanges(t *testing.T) {
 				Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}})
 			ledEverywhere(w, "q")
 			for i := range most {
-				w.Nodes[1].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+				w.Nodes[1].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
 					Records: []core.Record{{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 			}
 			w.Run(100 * core.Millisecond)
@@ -30,12 +30,12 @@ func TestNoAckGetsLoseNothingWhileTheLeaderChanges(t *testing.T) {
 			for i, n := range w.Nodes[1:] {
 				g, id := &getter{}, core.ConsumerID(i+1)
 				gs = append(gs, g)
-				n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: id, Aside: true, Settled: true}, Holder: g,
+				n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: id, Aside: true, Settled: true}, Holder: g,
 					Done: func(error) {}})
 			}
 			w.Run(20 * core.Millisecond)
 			w.After(w.between(0, 100*core.Millisecond), func() {
-				w.Nodes[0].Ask(&shard.Ask{Stop: true, Done: func(error) {}})
+				w.Nodes[0].Ask(&request.Stop{Done: func(error) {}})
 			})
 			for range most/2 + 20 {
 				for i, g := range gs {
@@ -70,12 +70,12 @@ func TestAutoAckConsumersLoseNothingWithAConnectionBetweenNodes(t *testing.T) {
 		"mirror": core.Mirror(3, core.FlushEach)} {
 		w, st := withQueue(t, p, []core.NodeID{1, 2, 3}[:p.Copies]...)
 		c := &consumer{w: w, n: w.Nodes[1], st: st.ID, id: 1, got: map[string]int{}}
-		c.n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: c.id, Messages: -1, Bytes: 1 << 30,
+		c.n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: c.id, Messages: -1, Bytes: 1 << 30,
 			Settled: true}, Holder: c, Done: func(error) {}})
 		w.Run(10 * core.Millisecond)
 		const most = 3000
 		for i := range most {
-			w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+			w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
 				Records: []core.Record{{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 			if i%10 == 9 {
 				w.Run(300 * core.Microsecond)

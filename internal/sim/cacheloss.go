@@ -63,9 +63,6 @@ func (r *runner) failLastInSync(s *subject, leader, first, second *Node, deadlin
 	switch {
 	case r.calm:
 	case v != nil && v.InSyncCount() == 1 || second.up && second.Member:
-		if leader.Version < core.EligibleVersion { // the metadata does not record that second has the messages
-			s.lossy = func() bool { return true }
-		}
 		second.Kill("fault")
 		if r.w.chance(50) {
 			r.remount(leader, 50*core.Millisecond)

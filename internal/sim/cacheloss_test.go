@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -122,8 +122,8 @@ func (l *replicatedLog) expectComplete(replicas ...int) {
 }
 
 func (l *replicatedLog) end(i int) (end core.Offset) {
-	l.replica(i).Ask(&shard.Ask{Survey: &core.SurveyAsk{Stream: l.stream().ID, Here: true},
-		SurveyDone: func(s core.Survey, _ error) { end = s.End }})
+	l.replica(i).Ask(&request.Survey{Args: &core.SurveyAsk{Stream: l.stream().ID, Here: true},
+		Done: func(s core.Survey, _ error) { end = s.End }})
 	l.w.Run(10 * core.Millisecond)
 	return end
 }
@@ -230,8 +230,8 @@ func TestOutOfSyncFollowerKeepsCommittedRecordsThatTheLeaderLacks(t *testing.T) 
 		l.start(1)
 		l.w.Run(5 * core.Second)
 		var refusal error
-		l.observer.Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: new(core.Majority(2))},
-			StreamDone: func(_ *core.Stream, err error) { refusal = err }})
+		l.observer.Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: new(core.Majority(2))},
+			Done: func(_ *core.Stream, err error) { refusal = err }})
 		l.w.Run(3 * core.Second)
 		if core.KindOf(refusal) != core.Invalid {
 			t.Errorf("%+v: a mode change returned %v, want a refusal", c, refusal)

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/tests/support/testsize"
 )
 
@@ -63,7 +64,7 @@ func TestCatchUpKeepsTheRateLimits(t *testing.T) {
 		w.Run(8 * core.Second)
 		w.SetLatency(1, 3, 30*core.Millisecond)
 		began := w.now
-		w.Nodes[0].Ask(&shard.Ask{Name: "s", Move: []core.NodeID{1, 3}, Done: func(error) {}})
+		w.Nodes[0].Ask(&request.Move{Name: "s", To: []core.NodeID{1, 3}, Done: func(error) {}})
 		for w.filled < backlog {
 			w.Run(10 * core.Millisecond)
 			seconds := float64(w.now-began) / float64(core.Second)
@@ -86,7 +87,7 @@ func TestRateLimitsExemptOnlyEntriesInMemory(t *testing.T) {
 		st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.Mirror(2, core.FlushEach), At: []core.NodeID{1, 2}})
 		writeRecords(t, w, []*core.Stream{st}, 3_000_000, 100_000)
 		w.Run(idle)
-		w.Nodes[0].Ask(&shard.Ask{Name: "s", Move: []core.NodeID{1, 3}, Done: func(error) {}})
+		w.Nodes[0].Ask(&request.Move{Name: "s", To: []core.NodeID{1, 3}, Done: func(error) {}})
 		w.Run(5 * core.Second)
 		members := w.Nodes[0].Streams["s"].Members
 		if moved := len(members) == 2 && members[1].Node == 3; moved != wantMoved {
@@ -119,7 +120,7 @@ func startPacedLoad(t *testing.T, w *World, streams []*core.Stream, size int, ev
 			return
 		}
 		l.due[l.sent] = w.now
-		w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: streams[int(l.sent)%len(streams)].ID, Token: l.sent,
+		w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: streams[int(l.sent)%len(streams)].ID, Token: l.sent,
 			To: &l.clock, Records: []core.Record{{Stamp: -1, Value: value}}}}})
 		l.sent++
 		w.After(every, next)
@@ -153,7 +154,7 @@ func (s busyLink) run(t *testing.T) {
 	live.delay, growth.delay = nil, nil
 	began, liveBefore := w.now, live.sent
 	for _, st := range streams {
-		leader.Ask(&shard.Ask{Name: st.Name, Move: []core.NodeID{1, 2, 3}, Done: func(error) {}})
+		leader.Ask(&request.Move{Name: st.Name, To: []core.NodeID{1, 2, 3}, Done: func(error) {}})
 	}
 	for !holdsAllBut(w.Nodes[2], leader, core.Offset((2*s.roundTrip+20*core.Millisecond)/growthEvery)) {
 		if w.Run(20 * core.Millisecond); w.now-began > 30*core.Second {

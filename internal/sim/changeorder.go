@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // The check of the order of changes: an operation sees every change of the metadata that was confirmed before it began.
@@ -42,7 +43,7 @@ func (n *Node) changeMetadata(done func(error)) {
 	if change.NoWait {
 		w.lies.Times++
 	}
-	n.Ask(&shard.Ask{Put: []core.Change{change}, PutDone: func(revision core.Revision, err error) {
+	n.Ask(&request.Put{Changes: []core.Change{change}, Done: func(revision core.Revision, err error) {
 		if err == nil {
 			w.confirmed = max(w.confirmed, revision)
 			for _, other := range w.Nodes {

@@ -33,7 +33,6 @@ func Climates() []Climate {
 		{HastyHeir, []Class{Lost, WentBack}, (*runner).handsOver},
 		{HollowCopy, []Class{Lost, Differs}, (*runner).getsItsShare},
 		{ForgottenEnd, []Class{Lost, Stuck}, (*runner).losesItsGroup},
-		{EarlyCommand, []Class{Differs}, (*runner).isUpgradedFirst},
 		{EarlyConfirmation, []Class{Outdated}, (*runner).pausesDuringChanges},
 	}
 }
@@ -47,12 +46,6 @@ func (c Climate) Run(seed uint64, planted bool, trace io.Writer) *Report {
 	return runWith(nodesFor(c.Plant), seed, trace, plant, func(r *runner) {
 		if c.Plant == HollowWitness {
 			r.w.witness = 3
-		}
-		if c.Plant == EarlyCommand {
-			r.w.older = 1
-		}
-		if c.Plant == CommitOff || c.Plant == HastyHeir { // in later versions, a follower refuses to discard the entries
-			r.w.older = core.EligibleVersion - 1
 		}
 		if r.begin() && c.play(r) {
 			r.end()

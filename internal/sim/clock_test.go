@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestMessagesExpireByTheClockOfTheirQueuesLeader publishes at nodes whose clocks are a minute ahead and
@@ -29,7 +30,7 @@ func TestMessagesExpireByTheClockOfTheirQueuesLeader(t *testing.T) {
 					r.Expires = core.ExpiresIn(n.now().Wall, ttl)
 				}
 				var o outcome
-				n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{r}}}})
+				n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{r}}}})
 				if !w.Until(core.Second, func() bool { return len(o.got) == 1 }) {
 					t.Fatal("no answer")
 				}

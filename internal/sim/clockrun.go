@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/format"
 )
 
@@ -93,7 +94,7 @@ func (c *clockRun) defineStreams() bool {
 	for _, d := range defs {
 		d.Policy = core.Majority(len(w.Nodes))
 		s := &timedStream{w: w}
-		w.Nodes[0].Ask(&shard.Ask{Define: &d, StreamDone: func(st *core.Stream, _ error) { s.Stream = st }})
+		w.Nodes[0].Ask(&request.Define{Args: &d, Done: func(st *core.Stream, _ error) { s.Stream = st }})
 		defined := w.Until(5*core.Second, func() bool { return s.Stream != nil })
 		if !defined {
 			c.fail(Stuck, "%s cannot be defined", d.Name)
@@ -184,7 +185,7 @@ func (s *timedStream) publish(n *Node) {
 	case delayed:
 		r.NotBefore = now.Wall + lifetimeMs
 	}
-	n.Ask(&shard.Ask{Appends: []core.Append{{Stream: s.ID, To: s, Token: uint64(len(s.sentAt)), Records: []core.Record{r}}}})
+	n.Ask(&request.Append{Appends: []core.Append{{Stream: s.ID, To: s, Token: uint64(len(s.sentAt)), Records: []core.Record{r}}}})
 	s.sentAt, s.stamps = append(s.sentAt, s.w.now), append(s.stamps, r.Stamp)
 }
 
@@ -213,7 +214,7 @@ func (c *clockRun) young(acked []timedMessage) (found []timedMessage) {
 }
 
 func (s *timedStream) countReady(done func(ready int)) {
-	s.w.Nodes[0].Ask(&shard.Ask{Inspect: &core.InspectAsk{Stream: s.ID}, InspectDone: func(info core.QueueInfo, err error) {
+	s.w.Nodes[0].Ask(&request.Inspect{Args: &core.InspectAsk{Stream: s.ID}, Done: func(info core.QueueInfo, err error) {
 		if err == nil {
 			done(int(info.Ready))
 		}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // drawnStreams is the number of streams in a configuration. The first meteredStreams of them have clients.
@@ -109,7 +109,7 @@ func (w *World) tierSome(s *subject) {
 // drainAndCheck drains a node. A drain is not a fault, so status must be OK once the replicas have moved.
 func (r *runner) drainAndCheck(n *Node) bool {
 	r.w.fired("drain")
-	r.w.Nodes[0].Ask(&shard.Ask{Operate: &core.Operation{Drain: &core.Draining{Node: n.ID}}, Done: func(error) {}})
+	r.w.Nodes[0].Ask(&request.Operate{Args: &core.Operation{Drain: &core.Draining{Node: n.ID}}, Done: func(error) {}})
 	r.w.Run(3 * core.Second)
 	return r.awaitStatusOK(blockedLimit, fmt.Sprintf("after node %d was drained", n.ID))
 }

@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -13,7 +13,7 @@ import (
 func serves(w *World, n *Node, st *core.Stream, within core.Time) error {
 	var o outcome
 	w.Until(within, func() bool { return n.Streams[st.Name] != nil })
-	n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o,
+	n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o,
 		Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 	if !w.Until(within, func() bool { return len(o.got) == 1 }) {
 		return &core.Error{Op: "append", Name: st.Name, Kind: core.Unknown, Detail: "no answer"}
@@ -132,7 +132,7 @@ func moved(t *testing.T, seed uint64, name string, p core.Policy) {
 	var pump func()
 	pump = func() {
 		if sent++; !stop {
-			w.Nodes[sent%3].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o, Ack: core.AckLeader,
+			w.Nodes[sent%3].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o, Ack: core.AckLeader,
 				Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 			w.After(200*core.Microsecond, pump)
 		}
@@ -141,7 +141,7 @@ func moved(t *testing.T, seed uint64, name string, p core.Policy) {
 	pump()
 	for _, to := range [][]core.NodeID{{2, 3}, {3, 2}, {1, 3}, {2, 1}} {
 		w.Run(300 * core.Millisecond)
-		w.Nodes[0].Ask(&shard.Ask{Name: name, Move: to[:p.Copies], Done: func(err error) {
+		w.Nodes[0].Ask(&request.Move{Name: name, To: to[:p.Copies], Done: func(err error) {
 			if err != nil {
 				t.Error(err)
 			}
@@ -189,13 +189,13 @@ func TestALeavingLeaderWaitsForCopiesThatLag(t *testing.T) {
 		var o outcome
 		for i := range 150 {
 			w.After(core.Time(i)*core.Millisecond, func() {
-				old.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o, Ack: core.AckLeader,
+				old.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o, Ack: core.AckLeader,
 					Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 			})
 		}
 		w.Run(150 * core.Millisecond)
 		left := false
-		old.Ask(&shard.Ask{Stop: true, Done: func(error) { left = true }})
+		old.Ask(&request.Stop{Done: func(error) { left = true }})
 		if !w.Until(5*core.Second, func() bool { return left }) {
 			t.Fatalf("%s: the leader never left", name)
 		}
@@ -285,7 +285,7 @@ func produced(n *Node, seq int32) []byte {
 // batched has a node append a producer's batch, if it answers within a moment.
 func batched(w *World, n *Node, st *core.Stream, seq int32) error {
 	var o outcome
-	n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Batch: produced(n, seq), Here: true, To: &o}}})
+	n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Batch: produced(n, seq), Here: true, To: &o}}})
 	if !w.Until(20*core.Millisecond, func() bool { return len(o.errs) == 1 }) {
 		return &core.Error{Op: "append", Kind: core.Unavailable, Detail: "no answer yet"}
 	}
@@ -307,8 +307,8 @@ func TestNothingIsAppendedBehindASeal(t *testing.T) {
 		}
 		w.Nodes[lead%3].Pause()
 		kind := core.Majority(3)
-		w.Nodes[lead-1].Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &kind},
-			StreamDone: func(*core.Stream, error) {}})
+		w.Nodes[lead-1].Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: &kind},
+			Done: func(*core.Stream, error) {}})
 		w.Run(100 * core.Millisecond)
 		for _, n := range w.Nodes {
 			n.Kill("test")
@@ -329,7 +329,7 @@ func TestNothingIsAppendedBehindASeal(t *testing.T) {
 				}
 			}
 			for _, n := range w.Nodes {
-				n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o,
+				n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o,
 					Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 			}
 			w.Run(core.Millisecond)
@@ -381,12 +381,12 @@ func retained(t *testing.T, changed bool) {
 		ledEverywhere(w, name)
 		var o outcome
 		for i := range 4000 {
-			w.Nodes[i%3].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o,
+			w.Nodes[i%3].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o,
 				Records: []core.Record{{Stamp: -1, Value: make([]byte, 1000)}}}}})
 			w.Run(core.Millisecond)
 			if changed && i == 2000 {
-				w.Nodes[0].Ask(&shard.Ask{Name: name, Alter: &core.Alteration{Keep: &little},
-					StreamDone: func(_ *core.Stream, err error) {
+				w.Nodes[0].Ask(&request.Alter{Name: name, Args: &core.Alteration{Keep: &little},
+					Done: func(_ *core.Stream, err error) {
 						if err != nil {
 							t.Error(err)
 						}
@@ -405,8 +405,8 @@ func retained(t *testing.T, changed bool) {
 		starts := map[core.Offset]int{}
 		for _, n := range w.Nodes {
 			var as []core.ReadAnswer
-			n.Ask(&shard.Ask{Read: &core.Read{Copy: true, Parts: []core.ReadPart{{Stream: st.ID, From: 3999, BytesMax: 1}},
-				BytesMax: 1}, ReadDone: func(x []core.ReadAnswer) { as = x }})
+			n.Ask(&request.Read{Args: &core.Read{Copy: true, Parts: []core.ReadPart{{Stream: st.ID, From: 3999, BytesMax: 1}},
+				BytesMax: 1}, Done: func(x []core.ReadAnswer) { as = x }})
 			if !w.Until(core.Second, func() bool { return as != nil }) || as[0].Err != nil {
 				t.Fatalf("%s: %+v", name, as)
 			}
@@ -414,8 +414,8 @@ func retained(t *testing.T, changed bool) {
 		}
 		lead := w.Nodes[w.Nodes[0].Streams[name].Leader-1]
 		found := core.Found{Offset: -2}
-		lead.Ask(&shard.Ask{Find: &core.Find{Stream: st.ID, Kind: core.FindStart},
-			FindDone: func(f core.Found, err error) { found = f }})
+		lead.Ask(&request.Find{Args: &core.Find{Stream: st.ID, Kind: core.FindStart},
+			Done: func(f core.Found, err error) { found = f }})
 		w.Run(10 * core.Millisecond)
 		t.Logf("%s begins at %v, its leader says %d", name, starts, found.Offset)
 		if starts[0] > 0 || found.Offset <= 0 {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestAConsumerOnANodeThatWasCutOffGoesOn: its node was held dead and is not. Whoever leads
@@ -33,7 +33,7 @@ func goesOn(t *testing.T, p core.Policy, led, off core.NodeID, reset bool) {
 	send := func() {
 		for range 30 { // three times what the consumer may hold
 			sent++
-			w.Nodes[off%3].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{
+			w.Nodes[off%3].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{
 				{Stamp: -1, Value: fmt.Append(nil, sent)}}}}})
 		}
 	}
@@ -73,7 +73,7 @@ func staysItsOwn(t *testing.T, p core.Policy, linked bool) {
 	w, st := withQueue(t, p, 1, 3, 2)
 	slow := attach(t, w, w.Nodes[1], st, 1, 5, false)
 	for i := range 5 {
-		w.Nodes[1].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{
+		w.Nodes[1].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{
 			{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 	}
 	if !w.Until(2*core.Second, func() bool { return len(slow.hold) == 5 }) {
@@ -87,7 +87,7 @@ func staysItsOwn(t *testing.T, p core.Policy, linked bool) {
 		l.end("reset")
 		l.refuse = true
 		w.After(600*core.Millisecond, func() { l.refuse = false })
-		w.Nodes[0].Ask(&shard.Ask{Name: "q", Move: []core.NodeID{3, 1, 2}, Done: func(error) {}})
+		w.Nodes[0].Ask(&request.Move{Name: "q", To: []core.NodeID{3, 1, 2}, Done: func(error) {}})
 	}
 	w.Run(3 * core.Second)
 	if v := w.Nodes[2].Streams["q"]; v.Leader != 3 {
@@ -108,7 +108,7 @@ func TestWhatWasSettledBehindACutStaysSettled(t *testing.T) {
 				w, st := withQueue(t, p, led, led%3+1, (led+1)%3+1)
 				c := attach(t, w, w.Nodes[2], st, 1, 10, false)
 				for i := range 5 {
-					w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{
+					w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{
 						{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 				}
 				if !w.Until(2*core.Second, func() bool { return len(c.hold) == 5 }) {
@@ -117,7 +117,7 @@ func TestWhatWasSettledBehindACutStaysSettled(t *testing.T) {
 				silence(w, 3, true)
 				w.Run(10 * core.Millisecond)
 				for _, o := range c.hold {
-					c.n.Ask(&shard.Ask{Settles: []core.Settle{{Stream: st.ID, Consumer: 1,
+					c.n.Ask(&request.Settle{Settles: []core.Settle{{Stream: st.ID, Consumer: 1,
 						Verdicts: []core.Verdict{{From: o, To: o, Outcome: core.Accept}}}}})
 				}
 				w.Run(4 * core.Second)
@@ -150,14 +150,14 @@ func TestWhatCountsAsAcceptedWhenLentReachesItsConsumer(t *testing.T) {
 			t.Fatal("it does not come back")
 		}
 		c := &consumer{w: w, n: n, st: st.ID, id: 1, got: map[string]int{}}
-		n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: 1, Messages: -1, Renew: true, Settled: true},
+		n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: 1, Messages: -1, Renew: true, Settled: true},
 			Holder: c, Done: func(err error) {
 				if err != nil {
 					t.Error(err)
 				}
 			}})
 		for i := range 100 {
-			w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{
+			w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{
 				{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 			w.Run(200 * core.Microsecond)
 		}

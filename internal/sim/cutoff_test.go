@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // cutOffLeader starts five nodes and a stream whose leader, node 5, then loses its links to both followers. It still
@@ -109,7 +109,7 @@ func TestLeaderWithFailingLinksKeepsWhatOnlyItHasAcknowledged(t *testing.T) {
 	t.Parallel()
 	w, st := cutOffLeader(t, core.InSync(3, 1, core.FlushEach), (*World).Disconnect)
 	var o outcome
-	w.Nodes[4].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Ack: core.AckLeader, To: &o, Records: []core.Record{{Stamp: -1}}}}})
+	w.Nodes[4].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Ack: core.AckLeader, To: &o, Records: []core.Record{{Stamp: -1}}}}})
 	if err := serves(w, w.Nodes[0], st, 4*core.Second); err != nil || len(o.errs) != 1 || o.errs[0] != nil {
 		t.Fatalf("writes after the cut: %v and %v", o.errs, err)
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // Front ends reuse a request's token after its result, so a second result would crash them or confirm another message.
@@ -19,7 +19,7 @@ func TestRequestsToADeletedQueueCompleteExactlyOnce(t *testing.T) {
 			At: []core.NodeID{leader.ID}, Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}})
 		ledEverywhere(w, "q")
 		publish := func(to core.Appender) {
-			entry.Ask(&shard.Ask{Appends: []core.Append{{Stream: q.ID, Records: []core.Record{{Stamp: -1}}, To: to}}})
+			entry.Ask(&request.Append{Appends: []core.Append{{Stream: q.ID, Records: []core.Record{{Stamp: -1}}, To: to}}})
 		}
 		c := attach(t, w, entry, q, 1, 10, false)
 		publish(nil)
@@ -35,7 +35,7 @@ func TestRequestsToADeletedQueueCompleteExactlyOnce(t *testing.T) {
 		}
 		appends, settlements := 0, 0
 		publish(appendFunc(func(core.Appended, error) { appends++ }))
-		entry.Ask(&shard.Ask{Settles: []core.Settle{{Stream: q.ID, Consumer: c.id, To: settler(func(error) { settlements++ }),
+		entry.Ask(&request.Settle{Settles: []core.Settle{{Stream: q.ID, Consumer: c.id, To: settler(func(error) { settlements++ }),
 			Verdicts: []core.Verdict{{From: c.hold[0], To: c.hold[0], Outcome: core.Accept}}}}})
 		w.Run(20 * core.Millisecond)
 		put(t, w, metadata, core.Change{Stream: "q", IfID: q.ID})

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestWhatALeaverHeldGoesToAnother: a consumer leaves while its queue's leader does not
@@ -30,7 +30,7 @@ func leavesDuringPause(t *testing.T, p core.Policy, out, at core.Time) {
 	leaver := attach(t, w, w.Nodes[lead%3], st, 1, 3, false)
 	stayer := w.Nodes[(lead+1)%3]
 	var o outcome
-	stayer.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{
+	stayer.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{
 		{Stamp: -1, Value: []byte("a")}, {Stamp: -1, Value: []byte("b")}, {Stamp: -1, Value: []byte("c")}}}}})
 	if !w.Until(2*core.Second, func() bool { return len(leaver.hold) == 3 }) {
 		t.Fatalf("the first consumer holds %d of 3", len(leaver.hold))
@@ -38,7 +38,7 @@ func leavesDuringPause(t *testing.T, p core.Policy, out, at core.Time) {
 	home := w.Nodes[lead-1]
 	home.Pause()
 	w.Run(at)
-	leaver.n.Ask(&shard.Ask{Detach: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: 1}}, Done: func(error) {}})
+	leaver.n.Ask(&request.Detach{Args: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: 1}}, Done: func(error) {}})
 	w.Run(out - at)
 	home.Resume()
 	other := attach(t, w, stayer, st, 2, 10, true)
@@ -57,9 +57,9 @@ func TestALeaverIsAnsweredOnce(t *testing.T) {
 	leaver := attach(t, w, w.Nodes[1], st, 1, 3, false)
 	w.Nodes[2].Pause()
 	told, removed := 0, false
-	leaver.n.Ask(&shard.Ask{Detach: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: 1}},
+	leaver.n.Ask(&request.Detach{Args: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: 1}},
 		Done: func(error) { told++ }})
-	leaver.n.Ask(&shard.Ask{Name: "q", Remove: true, Done: func(err error) { removed = err == nil }})
+	leaver.n.Ask(&request.Remove{Name: "q", Done: func(err error) { removed = err == nil }})
 	if !w.Until(2*core.Second, func() bool { return removed && told == 1 }) { // the removal waits for the paused node
 		t.Fatalf("removed %v, told %d times", removed, told)
 	}
@@ -84,7 +84,7 @@ func TestUnusedQueuesGoOnceTheClusterAgreesAgain(t *testing.T) {
 		w.Nodes[1].Kill("test")
 		w.Nodes[2].Kill("test")
 		w.Run(2 * core.Second)
-		n.Ask(&shard.Ask{Detach: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: 1}}, Done: func(error) {}})
+		n.Ask(&request.Detach{Args: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: 1}}, Done: func(error) {}})
 		w.Run(50 * core.Second)
 		for _, n := range w.Nodes[1:] {
 			if err := n.Start(); err != nil {

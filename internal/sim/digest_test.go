@@ -14,6 +14,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestMain writes one line for each simulated cluster to the file that SIM_DIGESTS specifies. Two versions of the code
@@ -63,8 +64,10 @@ func (d *digest) stepped(n *Node, t *shard.Turn) {
 	d.sum = hashValue(mix(mix(d.sum, uint64(n.ID)), uint64(n.w.now)), reflect.ValueOf(t))
 }
 
-func (d *digest) asked(a shard.Ask) *shard.Ask {
-	for _, field := range reflect.ValueOf(&a).Elem().Fields() {
+func (d *digest) asked(a request.Request) request.Request {
+	observed := reflect.New(reflect.TypeOf(a).Elem())
+	observed.Elem().Set(reflect.ValueOf(a).Elem())
+	for _, field := range observed.Elem().Fields() {
 		if field.Kind() != reflect.Func || field.IsNil() {
 			continue
 		}
@@ -76,7 +79,7 @@ func (d *digest) asked(a shard.Ask) *shard.Ask {
 			return callback.Call(args)
 		}))
 	}
-	return &a
+	return observed.Interface().(request.Request)
 }
 
 // hashValue adds the exported contents of v to sum.

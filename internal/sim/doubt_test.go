@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // silence cuts a node off from all others, both ways; what is sent waits until that ends.
@@ -90,7 +90,7 @@ func TestALeaderThatHearsNobodyAnswersForItselfNoLonger(t *testing.T) {
 	w.Run(200 * core.Millisecond) // the lease is its first: what was agreed before is asked once
 	var before, during outcome
 	send := func(o *outcome) {
-		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Batch: batch(t, "x"), Here: true,
+		n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Batch: batch(t, "x"), Here: true,
 			Ack: core.AckLeader, WaitMax: 20 * core.Second, To: o}}})
 		w.Until(50*core.Millisecond, func() bool { return len(o.errs) == 1 })
 	}
@@ -124,7 +124,7 @@ func TestALeaderWithoutItsLeaseTakesNoBatchOfAClient(t *testing.T) {
 		}
 		send := func() *outcome {
 			var o outcome
-			n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Batch: batch(t, "x"), Here: true,
+			n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Batch: batch(t, "x"), Here: true,
 				Ack: core.AckCommit, WaitMax: 20 * core.Second, To: &o}}})
 			w.Until(100*core.Millisecond, func() bool { return len(o.errs) == 1 })
 			return &o
@@ -210,7 +210,7 @@ func TestAFenceThatIsLateFindsNoLease(t *testing.T) {
 	w.cut(1, 3, false)
 	w.Run(750 * core.Millisecond)
 	for i := range 10 {
-		w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{
+		w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{
 			{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 	}
 	w.Run(10 * core.Millisecond)

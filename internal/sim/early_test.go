@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // publish appends one message to a queue through a node.
 func publish(n *Node, st *core.Stream, body string) *outcome {
 	o := new(outcome)
-	n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: o, Records: []core.Record{
+	n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: o, Records: []core.Record{
 		{Stamp: -1, Value: []byte(body)}}}}})
 	return o
 }
@@ -37,9 +37,9 @@ func TestOnlyConsumersOfAQueuesNodeGetMessagesBeforeTheFlush(t *testing.T) {
 		sent = append(sent, publish(home, st, "new"))
 	}
 	var read []core.ReadAnswer
-	home.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: 4, BytesMax: 1 << 20}},
+	home.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: 4, BytesMax: 1 << 20}},
 		BytesMin: 1, BytesMax: 1 << 20, Wait: 10 * core.Second},
-		ReadDone: func(as []core.ReadAnswer) { read = as }})
+		Done: func(as []core.ReadAnswer) { read = as }})
 	w.Run(100 * core.Millisecond)
 	if near.got["new"] == 0 {
 		t.Error("consumers of the queue's node wait for the flush")
@@ -77,7 +77,7 @@ func TestOnlyWritesForWhichNobodyWaitsArePatient(t *testing.T) {
 		w.Run(core.Second)
 		before := home.hurried
 		for range 20 {
-			home.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Patient: patient, To: new(outcome),
+			home.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Patient: patient, To: new(outcome),
 				Records: []core.Record{{Stamp: -1, Value: []byte("m")}}}}})
 			w.Run(10 * core.Millisecond)
 		}
@@ -161,7 +161,7 @@ func TestMessageDeliveredBeforeACrashComesAgainAsRedelivered(t *testing.T) {
 		}
 		if moved {
 			p := core.Majority(3)
-			home.Ask(&shard.Ask{Name: "q", Alter: &core.Alteration{Policy: &p}, StreamDone: func(*core.Stream, error) {}})
+			home.Ask(&request.Alter{Name: "q", Args: &core.Alteration{Policy: &p}, Done: func(*core.Stream, error) {}})
 			if !w.Until(5*core.Second, func() bool { s := home.Streams["q"]; return s.Policy == p && s.InSyncCount() == 3 }) {
 				t.Fatal("its kind does not change")
 			}
@@ -191,7 +191,7 @@ func TestPatientEntriesOfALogWithOneVoterShareFlushes(t *testing.T) {
 		var all outcome
 		before := n.hurried
 		for range 20 {
-			n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Patient: patient, To: &all,
+			n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Patient: patient, To: &all,
 				Records: []core.Record{{Stamp: -1, Value: []byte("m")}}}}})
 			w.Run(10 * core.Millisecond)
 		}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -42,7 +42,7 @@ func TestAMasterWithAnEmptyDiskGetsBackWhatItsSlaveHas(t *testing.T) {
 			for _, n := range w.Nodes {
 				var as []core.ReadAnswer
 				r := core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1 << 20}}, BytesMax: 1 << 20, Copy: true}
-				n.Ask(&shard.Ask{Read: &r, ReadDone: func(got []core.ReadAnswer) { as = got }})
+				n.Ask(&request.Read{Args: &r, Done: func(got []core.ReadAnswer) { as = got }})
 				if !w.Until(5*core.Second, func() bool { return as != nil }) || as[0].Err != nil || as[0].Committed != 5 {
 					t.Errorf("node %d reads %+v", n.ID, as)
 				}

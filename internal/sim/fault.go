@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -254,7 +255,7 @@ func (r *runner) alter(n *Node) bool {
 	}
 	kinds := []core.Policy{core.Majority(3), core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushEach)}
 	p := kinds[r.w.rng.IntN(len(kinds))]
-	n.Ask(&shard.Ask{Name: s.name, Alter: &core.Alteration{Policy: &p}, StreamDone: func(_ *core.Stream, err error) {
+	n.Ask(&request.Alter{Name: s.name, Args: &core.Alteration{Policy: &p}, Done: func(_ *core.Stream, err error) {
 		r.w.trace("%s altered to %s: %v", s.name, p.Mode(), err)
 	}})
 	return true
@@ -270,7 +271,7 @@ func (r *runner) move(n *Node) bool {
 	for _, k := range r.w.rng.Perm(len(r.w.Nodes))[:s.policy.Copies] {
 		to = append(to, r.w.Nodes[k].ID)
 	}
-	n.Ask(&shard.Ask{Name: s.name, Move: to, Done: func(err error) {
+	n.Ask(&request.Move{Name: s.name, To: to, Done: func(err error) {
 		r.w.trace("%s moved to %v: %v", s.name, to, err)
 	}})
 	return true
@@ -285,8 +286,8 @@ func (r *runner) defineMore(n *Node) bool {
 	kinds := []core.Policy{core.Majority(3), core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushLazy),
 		core.Single(core.FlushEach)}
 	r.w.unsure[name] = true
-	n.Ask(&shard.Ask{Define: &core.Definition{Name: name, Policy: kinds[r.w.rng.IntN(len(kinds))]},
-		StreamDone: func(_ *core.Stream, err error) {
+	n.Ask(&request.Define{Args: &core.Definition{Name: name, Policy: kinds[r.w.rng.IntN(len(kinds))]},
+		Done: func(_ *core.Stream, err error) {
 			r.w.trace("%s defined: %v", name, err)
 			if err == nil {
 				r.churn[name] = true
@@ -305,7 +306,7 @@ func (r *runner) removeOne(n *Node) bool {
 			continue
 		}
 		delete(r.churn, name) // either way, until it is known
-		n.Ask(&shard.Ask{Name: name, Remove: true, Done: func(err error) {
+		n.Ask(&request.Remove{Name: name, Done: func(err error) {
 			r.w.trace("%s removed: %v", name, err)
 			if err == nil {
 				r.churn[name] = false
@@ -330,7 +331,7 @@ func (r *runner) renameOne(n *Node) bool {
 		}
 		delete(r.churn, name) // either way, until it is known
 		r.w.unsure[name+anew] = true
-		n.Ask(&shard.Ask{Put: []core.Change{{Stream: name, To: name + anew}}, PutDone: func(_ core.Revision, err error) {
+		n.Ask(&request.Put{Changes: []core.Change{{Stream: name, To: name + anew}}, Done: func(_ core.Revision, err error) {
 			r.w.trace("%s renamed: %v", name, err)
 			if err == nil {
 				r.churn[name], r.churn[name+anew] = false, true

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestFiguresComeFromTheLeaderAlone asks all nodes for theirs, at once and after a rest.
@@ -22,7 +22,7 @@ func TestFiguresComeFromTheLeaderAlone(t *testing.T) {
 			var told []core.Figures
 			asked := 0
 			for _, n := range w.Nodes {
-				n.Ask(&shard.Ask{Figures: func(all []core.Figures) {
+				n.Ask(&request.Figures{Done: func(all []core.Figures) {
 					asked++
 					for _, f := range all {
 						if f.Stream == st.ID {

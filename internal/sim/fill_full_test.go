@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestAFillHardlyDelaysWhoAppends: a mirrored stream of 64 MB gains a copy while 2,000
@@ -24,7 +24,7 @@ func TestAFillHardlyDelaysWhoAppends(t *testing.T) {
 			At: []core.NodeID{1, 2}})
 		fill := &clock{w: w, due: map[uint64]core.Time{}, t: t}
 		for i := range uint64(640) {
-			w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Token: i, To: fill,
+			w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Token: i, To: fill,
 				Records: []core.Record{{Stamp: -1, Value: make([]byte, 100e3)}}}}})
 			w.Run(2 * core.Millisecond)
 		}
@@ -36,7 +36,7 @@ func TestAFillHardlyDelaysWhoAppends(t *testing.T) {
 		c.every(500*core.Microsecond, 10_000, w.Nodes[0], st.ID)
 		w.Run(core.Second)
 		if began := w.now; gain {
-			w.Nodes[0].Ask(&shard.Ask{Name: "s", Move: []core.NodeID{1, 2, 3}, Done: func(error) {}})
+			w.Nodes[0].Ask(&request.Move{Name: "s", To: []core.NodeID{1, 2, 3}, Done: func(error) {}})
 			if !w.Until(20*core.Second, func() bool { return w.Nodes[0].Streams["s"].InSyncCount() == 3 }) {
 				t.Fatal("the third copy is not in sync")
 			}

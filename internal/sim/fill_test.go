@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // clock notes how long appends that come on schedule take.
@@ -29,7 +29,7 @@ func (c *clock) every(d core.Time, n int, node *Node, st core.StreamID) {
 	for i := range n {
 		c.w.After(core.Time(i)*d, func() {
 			c.due[uint64(i)] = c.w.now
-			node.Ask(&shard.Ask{Appends: []core.Append{{Stream: st, Token: uint64(i), To: c,
+			node.Ask(&request.Append{Appends: []core.Append{{Stream: st, Token: uint64(i), To: c,
 				Records: []core.Record{{Stamp: -1, Value: make([]byte, 100)}}}}})
 		})
 	}
@@ -46,7 +46,7 @@ func writes(w *World, n *Node, st *core.Stream, every core.Time, stop *bool) *ou
 	var pump func()
 	pump = func() {
 		if !*stop {
-			n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: o,
+			n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: o,
 				Records: []core.Record{{Stamp: -1, Value: make([]byte, 1000)}}}}})
 			w.After(every, pump)
 		}
@@ -98,7 +98,7 @@ func TestACopyThatIsOutrunComesNearer(t *testing.T) {
 			w.Run(core.Second)
 			stop = false
 			more := writes(w, w.Nodes[0], st, 2*core.Millisecond, &stop)
-			w.Nodes[0].Ask(&shard.Ask{Name: "s", Move: []core.NodeID{1, 2, 4}, Done: func(error) {}})
+			w.Nodes[0].Ask(&request.Move{Name: "s", To: []core.NodeID{1, 2, 4}, Done: func(error) {}})
 			began := w.now
 			has := func() bool {
 				s := w.Nodes[0].Streams["s"]
@@ -166,7 +166,7 @@ func TestACopyThatHadMoreThanItsNewLeaderKeepsItsBody(t *testing.T) {
 	send := func(n int) {
 		var o outcome
 		for range n {
-			w.Nodes[3].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o,
+			w.Nodes[3].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o,
 				Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 			w.Run(core.Millisecond)
 		}
@@ -220,7 +220,7 @@ func TestACopyThatCameBackOutlivesAStart(t *testing.T) {
 			o := writes(w, w.Nodes[4], st, 10*core.Millisecond, &stop)
 			for _, to := range [][]core.NodeID{{4, 2, 3}, {1, 2, 3}} {
 				to = to[:p.Copies]
-				w.Nodes[4].Ask(&shard.Ask{Name: "s", Move: to, Done: func(error) {}})
+				w.Nodes[4].Ask(&request.Move{Name: "s", To: to, Done: func(error) {}})
 				if !w.Until(10*core.Second, func() bool {
 					s := w.Nodes[4].Streams["s"]
 					return len(s.Members) == p.Copies && s.InSyncCount() == p.Copies && (p.Raft() || s.Leader == to[0]) &&

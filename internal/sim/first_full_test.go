@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestGroupsAreMadeAmidFaults: streams under Raft are made while nodes end, stand still and
@@ -63,7 +63,7 @@ func (r *runner) makes(name string, queue bool) {
 		}
 		if w.now-asked > 100*core.Millisecond {
 			asked = w.now
-			w.Nodes[w.rng.IntN(len(w.Nodes))].Ask(&shard.Ask{Define: d, StreamDone: func(*core.Stream, error) {}})
+			w.Nodes[w.rng.IntN(len(w.Nodes))].Ask(&request.Define{Args: d, Done: func(*core.Stream, error) {}})
 		}
 		w.After(200*core.Microsecond, look)
 	}

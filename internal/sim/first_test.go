@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestANewGroupNeedsNoFlushOfItsOwn: a client declares one queue after the other, and waits
@@ -162,7 +162,7 @@ func TestUnusedGroupsDoNotHoldUpANodeThatLeaves(t *testing.T) {
 	}
 	w.Run(core.Second)
 	began, left := w.now, false
-	n.Ask(&shard.Ask{Stop: true, Done: func(error) { left = true }})
+	n.Ask(&request.Stop{Done: func(error) { left = true }})
 	if !w.Until(5*core.Second, func() bool { return left }) {
 		t.Fatal("it never left")
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 func TestFlushedAppendSurvivesAPowerFailureOfAllNodes(t *testing.T) {
@@ -18,7 +18,7 @@ func TestFlushedAppendSurvivesAPowerFailureOfAllNodes(t *testing.T) {
 			w.Run(5 * core.Second)
 			var o outcome
 			records := []core.Record{{Stamp: -1, Value: make([]byte, 32<<10)}}
-			w.Nodes[want%3].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Origin: core.OriginMoved, To: &o, Records: records}}})
+			w.Nodes[want%3].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Origin: core.OriginMoved, To: &o, Records: records}}})
 			answered := w.Until(30*core.Second, func() bool { return len(o.got) == 1 })
 			if !answered || o.errs[0] != nil || o.got[0].Base != want {
 				t.Fatalf("%s: got %+v, want offset %d", policy.Mode(), o, want)

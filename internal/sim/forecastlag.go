@@ -7,7 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/pace"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // These faults leave a follower without the latest entries while its node is healthy and exchanges heartbeats.
@@ -113,7 +113,7 @@ func (c *statusRun) stallBulk(n *Node, bothWays bool) {
 			}
 		}
 	}
-	n.Ask(&shard.Ask{Put: []core.Change{{Key: "stall", Value: []byte{1}}}, PutDone: func(core.Revision, error) {}})
+	n.Ask(&request.Put{Changes: []core.Change{{Key: "stall", Value: []byte{1}}}, Done: func(core.Revision, error) {}})
 }
 
 // writeBacklog appends about size bytes to a stream that a node leads. The messages are delayed, because a follower
@@ -124,7 +124,7 @@ func writeBacklog(n *Node, id core.StreamID, size int) {
 		var b record.Builder
 		b.Reset(0, 0, n.now().Wall)
 		b.Add(&core.Record{Stamp: -1, Value: make([]byte, recordBytes), NotBefore: n.now().Wall + hourMs})
-		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: id, Batch: b.Finish()}}})
+		n.Ask(&request.Append{Appends: []core.Append{{Stream: id, Batch: b.Finish()}}})
 	}
 }
 

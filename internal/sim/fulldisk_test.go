@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 func TestRetentionChangedOnAFullDiskAppliesOnceThereIsSpace(t *testing.T) {
@@ -15,7 +15,7 @@ func TestRetentionChangedOnAFullDiskAppliesOnceThereIsSpace(t *testing.T) {
 	ledEverywhere(w, "s")
 	write := func(n int) {
 		for range n {
-			w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+			w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
 				Records: []core.Record{{Stamp: -1, Value: make([]byte, 8000)}}}}})
 			w.Run(core.Millisecond)
 		}
@@ -26,7 +26,7 @@ func TestRetentionChangedOnAFullDiskAppliesOnceThereIsSpace(t *testing.T) {
 	full := w.Nodes[2]
 	full.FillDisk(NoSpace)
 	keep.BytesMax = 64 << 10
-	w.Nodes[0].Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Keep: &keep}, StreamDone: func(*core.Stream, error) {}})
+	w.Nodes[0].Ask(&request.Alter{Name: "s", Args: &core.Alteration{Keep: &keep}, Done: func(*core.Stream, error) {}})
 	w.Run(3 * core.Second)
 	full.RepairDisk()
 	w.Run(3 * core.Second)
@@ -78,7 +78,7 @@ func TestReplicaWithRejectedWritesSurvivesAModeChange(t *testing.T) {
 			ledEverywhere(w, "s")
 			write := func() {
 				for range 5 {
-					w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{{Stamp: -1}}}}})
+					w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: []core.Record{{Stamp: -1}}}}})
 					w.Run(10 * core.Millisecond)
 				}
 			}
@@ -86,7 +86,7 @@ func TestReplicaWithRejectedWritesSurvivesAModeChange(t *testing.T) {
 			full := w.Nodes[2]
 			full.FillDisk(free)
 			write()
-			w.Nodes[0].Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &tt.to}, StreamDone: func(*core.Stream, error) {}})
+			w.Nodes[0].Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: &tt.to}, Done: func(*core.Stream, error) {}})
 			w.Run(2 * core.Second)
 			write()
 			full.RepairDisk()

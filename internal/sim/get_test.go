@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestGetAnswersAfterRest asks queues of every kind that nobody used for a while for their messages,
@@ -20,7 +20,7 @@ func TestGetAnswersAfterRest(t *testing.T) {
 				w, st := withQueue(t, p, 1, 2, 3)
 				id := core.ConsumerID(0)
 				for i := range 8 {
-					w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+					w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
 						Records: []core.Record{{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 				}
 				next := 0
@@ -92,7 +92,7 @@ func TestGetWithUnacknowledgedMessagesIsAnsweredOnce(t *testing.T) {
 		st := w.Nodes[0].Streams[fmt.Sprint("q", i)]
 		n, g := w.Nodes[st.Leader%3], &getter{}
 		gs, ns = append(gs, g), append(ns, n)
-		n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: core.ConsumerID(i + 1), Aside: true}, Holder: g,
+		n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: core.ConsumerID(i + 1), Aside: true}, Holder: g,
 			Done: func(error) {}})
 		w.Run(core.Millisecond)
 		if !g.draws(w, n, st, core.ConsumerID(i+1)) {
@@ -104,7 +104,7 @@ func TestGetWithUnacknowledgedMessagesIsAnsweredOnce(t *testing.T) {
 		st, n := w.Nodes[0].Streams[fmt.Sprint("q", i)], ns[i]
 		w.slow(4 * core.Millisecond)
 		o := &outcome{}
-		w.Nodes[st.Leader-1].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: o,
+		w.Nodes[st.Leader-1].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: o,
 			Records: []core.Record{{Stamp: -1, Value: []byte("y")}}}}})
 		w.Run(w.between(0, 8*core.Millisecond))
 		sure := len(o.got) > 0
@@ -127,7 +127,7 @@ func (w *World) slow(most core.Time) {
 // draws asks for one more message over an attachment that is there.
 func (g *getter) draws(w *World, n *Node, st *core.Stream, id core.ConsumerID) bool {
 	before := len(g.told)
-	n.Ask(&shard.Ask{Credit: &core.Credit{Stream: st.ID, Consumer: id, Messages: 1, Drain: true}})
+	n.Ask(&request.Credit{Args: &core.Credit{Stream: st.ID, Consumer: id, Messages: 1, Drain: true}})
 	return w.Until(3*core.Second, func() bool { return len(g.told) > before && g.told[len(g.told)-1] == nothingMore })
 }
 
@@ -143,7 +143,7 @@ type steadyGetter struct {
 
 func (g *steadyGetter) request() {
 	g.received = 0
-	g.n.Ask(&shard.Ask{Credit: &core.Credit{Stream: g.stream, Consumer: g.id, Messages: 1, Drain: true}})
+	g.n.Ask(&request.Credit{Args: &core.Credit{Stream: g.stream, Consumer: g.id, Messages: 1, Drain: true}})
 }
 
 func (g *steadyGetter) Lent(ls []core.Lend) {
@@ -151,7 +151,7 @@ func (g *steadyGetter) Lent(ls []core.Lend) {
 		if g.received++; g.received > 1 {
 			g.surplus++
 		}
-		g.n.Ask(&shard.Ask{Settles: []core.Settle{{Stream: g.stream, Consumer: g.id,
+		g.n.Ask(&request.Settle{Settles: []core.Settle{{Stream: g.stream, Consumer: g.id,
 			Verdicts: []core.Verdict{{From: l.Offset, To: l.Offset, Outcome: core.Accept}}}}})
 	}
 }
@@ -170,14 +170,14 @@ func TestGetReceivesExactlyOneMessageOnALossyLink(t *testing.T) {
 	t.Parallel()
 	w, st := withQueue(t, core.Majority(3), 1, 2, 3)
 	records := make([]core.Record, 20_000)
-	w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: records}}})
+	w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: records}}})
 	w.Run(core.Second)
 	n := w.Nodes[2]
 	var getters []*steadyGetter
 	for id := range core.ConsumerID(4) {
 		g := &steadyGetter{n: n, stream: st.ID, id: id + 1}
 		getters = append(getters, g)
-		n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: g.id, Aside: true}, Holder: g, Done: func(error) { g.request() }})
+		n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: g.id, Aside: true}, Holder: g, Done: func(error) { g.request() }})
 	}
 	for _, other := range w.Nodes[:2] {
 		w.LosePackets(other.ID, n.ID, 270)

@@ -2,7 +2,7 @@ package sim
 
 import (
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 const nothingMore = "no more"
@@ -27,13 +27,13 @@ func (g *getter) Ended(core.ConsumerID, error) { g.told = append(g.told, "ended"
 // consume. It gives that message or nothingMore; not ok: the queue did not answer in time.
 func get(w *World, n *Node, st core.StreamID, id core.ConsumerID, settled bool) (told string, ok bool) {
 	g := &getter{}
-	n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st, Consumer: id, Aside: true, Settled: settled}, Holder: g,
+	n.Ask(&request.Attach{Args: &core.Attach{Stream: st, Consumer: id, Aside: true, Settled: settled}, Holder: g,
 		Done: func(err error) {
 			if err != nil {
 				g.told = append(g.told, err.Error())
 				return
 			}
-			n.Ask(&shard.Ask{Credit: &core.Credit{Stream: st, Consumer: id, Messages: 1, Drain: true}})
+			n.Ask(&request.Credit{Args: &core.Credit{Stream: st, Consumer: id, Messages: 1, Drain: true}})
 		}})
 	ok = w.Until(3*core.Second, func() bool { return len(g.told) > 0 && g.told[len(g.told)-1] == nothingMore })
 	if len(g.told) == 0 {

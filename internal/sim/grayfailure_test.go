@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // meter publishes to a queue and consumes from it on one node, and records the interruptions.
@@ -19,7 +19,7 @@ type meter struct {
 
 func (m *meter) publish() {
 	m.sent = m.n.w.Now()
-	m.n.Ask(&shard.Ask{Appends: []core.Append{{Stream: m.st.ID, To: m,
+	m.n.Ask(&request.Append{Appends: []core.Append{{Stream: m.st.ID, To: m,
 		Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 }
 
@@ -31,7 +31,7 @@ func (m *meter) Appended(_ uint64, _ core.Appended, err error) {
 
 func (m *meter) Lent(ls []core.Lend) {
 	for _, l := range ls {
-		m.n.Ask(&shard.Ask{Settles: []core.Settle{{Stream: m.st.ID, Consumer: core.ConsumerID(m.st.ID),
+		m.n.Ask(&request.Settle{Settles: []core.Settle{{Stream: m.st.ID, Consumer: core.ConsumerID(m.st.ID),
 			Verdicts: []core.Verdict{{From: l.Offset, To: l.Offset, Outcome: core.Accept}}}}})
 	}
 	if m.sent == 0 {
@@ -66,7 +66,7 @@ func meteredCluster(t *testing.T, seed uint64, nodes int) (*World, []*meter) {
 			for _, n := range w.Nodes[:3] {
 				name := fmt.Sprintf("mode%d-led%d-client%d", i, at[0], n.ID)
 				m := &meter{n: n, st: define(t, w, n, core.Definition{Name: name, Policy: p, At: at, Queue: &core.QueueSettings{}})}
-				n.Ask(&shard.Ask{Attach: &core.Attach{Stream: m.st.ID, Consumer: core.ConsumerID(m.st.ID), Messages: 10, Renew: true},
+				n.Ask(&request.Attach{Args: &core.Attach{Stream: m.st.ID, Consumer: core.ConsumerID(m.st.ID), Messages: 10, Renew: true},
 					Holder: m, Done: func(error) { m.publish() }})
 				meters = append(meters, m)
 			}
@@ -257,7 +257,7 @@ func TestStalledFollowerIsExcludedAfterAChangeOfMode(t *testing.T) {
 	t.Parallel()
 	w, st := withQueue(t, core.Majority(3), 2, 1, 3)
 	n, mirror := w.Nodes[1], core.Mirror(3, core.FlushEach)
-	n.Ask(&shard.Ask{Name: st.Name, Alter: &core.Alteration{Policy: &mirror}, StreamDone: func(*core.Stream, error) {}})
+	n.Ask(&request.Alter{Name: st.Name, Args: &core.Alteration{Policy: &mirror}, Done: func(*core.Stream, error) {}})
 	if !w.Until(5*core.Second, func() bool { v := n.Streams[st.Name]; return v.Policy == mirror && v.InSyncCount() == 3 }) {
 		t.Fatalf("the mode did not change: %+v", n.Streams[st.Name])
 	}
@@ -276,7 +276,7 @@ func TestMoveToAPenalizedNodeTransfersLeadershipOnce(t *testing.T) {
 	w.Run(3 * core.Second)
 	w.Nodes[3].StallDisk() // the new replica does not catch up, so the move lasts
 	w.Run(core.Second)
-	n.Ask(&shard.Ask{Name: st.Name, Move: []core.NodeID{2, 4}, Done: func(error) {}})
+	n.Ask(&request.Move{Name: st.Name, To: []core.NodeID{2, 4}, Done: func(error) {}})
 	if err := serves(w, n, st, 3*core.Second); err != nil {
 		t.Error(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // The planted bugs that the liveness check must catch.
@@ -52,7 +52,7 @@ func (p *Plant) unsettle(l *liveness) {
 		for _, m := range newestView(l.healthy, s).Members {
 			order = append(order, m.Node)
 		}
-		l.healthy[0].Ask(&shard.Ask{Name: s.name, Move: append(order[1:], order[0]), Done: func(error) {}})
+		l.healthy[0].Ask(&request.Move{Name: s.name, To: append(order[1:], order[0]), Done: func(error) {}})
 	}
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestHandOverDeliversAutoAckedMessagesOnce stops a queue's leader in order while messages come that
@@ -16,18 +16,18 @@ func TestHandOverDeliversAutoAckedMessagesOnce(t *testing.T) {
 		for _, pause := range []core.Time{50, 120, 200, 280, 450} {
 			w, st := withQueue(t, p, 1, 2, 3)
 			c := &consumer{w: w, n: w.Nodes[1], st: st.ID, id: 1, got: map[string]int{}}
-			c.n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: c.id, Messages: -1, Bytes: 1 << 30,
+			c.n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: c.id, Messages: -1, Bytes: 1 << 30,
 				Settled: true}, Holder: c, Done: func(error) {}})
 			w.Run(10 * core.Millisecond)
 			const most = 4000
 			for i := range most {
-				w.Nodes[2].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+				w.Nodes[2].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
 					Records: []core.Record{{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 				if i%20 == 19 {
 					w.Run(pause * core.Microsecond)
 				}
 				if i == most/2 {
-					w.Nodes[0].Ask(&shard.Ask{Stop: true, Done: func(error) {}})
+					w.Nodes[0].Ask(&request.Stop{Done: func(error) {}})
 				}
 			}
 			w.Run(2 * core.Second)
@@ -60,7 +60,7 @@ func TestIdleStreamsAreHandedOverAtOnce(t *testing.T) {
 		}
 		w.Run(rest)
 		began, ended := w.Now(), core.Time(0)
-		w.Nodes[0].Ask(&shard.Ask{Stop: true, Done: func(error) { ended = w.Now() }})
+		w.Nodes[0].Ask(&request.Stop{Done: func(error) { ended = w.Now() }})
 		w.Until(5*core.Second, func() bool { return ended != 0 })
 		if took := ended - began; ended == 0 || took > 200*core.Millisecond {
 			t.Errorf("after %d ms of rest it took %d ms", rest/core.Millisecond, took/core.Millisecond)

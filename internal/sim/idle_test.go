@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // A stream that rests right after its kind was changed makes its checkpoint of what
@@ -20,13 +20,13 @@ func TestAStreamAtRestMakesItsCheckpointAfterItsKindChanged(t *testing.T) {
 		st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: from})
 		ledEverywhere(w, "s")
 		var o outcome
-		w.Nodes[1].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID,
+		w.Nodes[1].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID,
 			Records: []core.Record{{Stamp: -1, Value: []byte("x")}}, To: &o}}})
 		if !w.Until(5*core.Second, func() bool { return len(o.got) == 1 }) || o.errs[0] != nil {
 			t.Fatalf("append: %v", o.errs)
 		}
-		w.Nodes[0].Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &to},
-			StreamDone: func(_ *core.Stream, err error) {
+		w.Nodes[0].Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: &to},
+			Done: func(_ *core.Stream, err error) {
 				if err != nil {
 					t.Errorf("alter to %s: %v", to.Mode(), err)
 				}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/cleaner"
 	"trine/internal/journal/flusher"
 	"trine/internal/journal/vfs"
@@ -76,7 +76,7 @@ func TestBlackoutDuringTheFirstWriteAfterAnIdlePeriodLosesNothingSilently(t *tes
 		for step, acknowledged := 0, false; !acknowledged; step++ {
 			l := newIdleLog(t, core.InSync(3, 2, core.FlushLazy))
 			var o outcome
-			l.observer.Ask(&shard.Ask{Appends: []core.Append{{Stream: l.stream().ID, To: &o,
+			l.observer.Ask(&request.Append{Appends: []core.Append{{Stream: l.stream().ID, To: &o,
 				Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 			acknowledged = l.w.Until(core.Time(step*step)*100*core.Microsecond, func() bool { return len(o.got) == 1 })
 			l.blackout(returning...)

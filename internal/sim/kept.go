@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // isBackedUp: disks are asked to keep what consumers settle, as while a backup is taken. From then on
@@ -25,7 +25,7 @@ func (r *runner) isBackedUp() bool {
 		return false
 	}
 	keep := func(n *Node) {
-		n.Ask(&shard.Ask{KeepSettled: 60 * core.Second, Done: func(error) {}})
+		n.Ask(&request.KeepSettled{For: 60 * core.Second, Done: func(error) {}})
 	}
 	for _, n := range w.Nodes {
 		keep(n)

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestWhatIsSettledWhileItIsKeptCanStillBeRead fills a queue and settles everything, until disks let
@@ -25,7 +25,7 @@ func TestWhatIsSettledWhileItIsKeptCanStillBeRead(t *testing.T) {
 		keep := func() {
 			for _, n := range w.Nodes {
 				if n.up && keeps {
-					n.Ask(&shard.Ask{KeepSettled: 60 * core.Second, Done: func(error) {}})
+					n.Ask(&request.KeepSettled{For: 60 * core.Second, Done: func(error) {}})
 				}
 			}
 		}
@@ -34,7 +34,7 @@ func TestWhatIsSettledWhileItIsKeptCanStillBeRead(t *testing.T) {
 		round := func() {
 			var o outcome
 			for range 100 {
-				n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o,
+				n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o,
 					Records: []core.Record{{Stamp: -1, Value: bytes.Repeat([]byte("x"), 1000)}}}}})
 			}
 			if !w.Until(20*core.Second, func() bool { return len(o.got) == 100 }) {
@@ -70,8 +70,8 @@ func records(t *testing.T, w *World, n *Node, id core.StreamID) (count int) {
 	t.Helper()
 	for from := core.Offset(0); ; {
 		var a *core.ReadAnswer
-		n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: id, From: from, BytesMax: 1 << 20}},
-			BytesMax: 1 << 20}, ReadDone: func(as []core.ReadAnswer) { a = &as[0] }})
+		n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: id, From: from, BytesMax: 1 << 20}},
+			BytesMax: 1 << 20}, Done: func(as []core.ReadAnswer) { a = &as[0] }})
 		if !w.Until(10*core.Second, func() bool { return a != nil }) || a.Err != nil {
 			t.Fatalf("read at %d: %+v", from, a)
 		}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestWhatHoldsIsKnownOnEveryCopySoonAfterTheLastMessage: who reads from a copy gets it, also once its leader is dead.
@@ -25,9 +25,9 @@ func TestWhatHoldsIsKnownOnEveryCopySoonAfterTheLastMessage(t *testing.T) {
 			for _, n := range w.Nodes[1:p.Copies] {
 				var got core.ReadAnswer
 				done := false
-				n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: round, BytesMax: 1000}},
+				n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: round, BytesMax: 1000}},
 					BytesMin: 1, BytesMax: 1000, Wait: core.Second, Copy: true},
-					ReadDone: func(as []core.ReadAnswer) { got, done = as[0], true }})
+					Done: func(as []core.ReadAnswer) { got, done = as[0], true }})
 				w.Until(2*core.Second, func() bool { return done })
 				took, most := w.Now()-at, 60*core.Millisecond
 				if round >= 9 { // it was told long ago

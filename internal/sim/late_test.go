@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestWhoWaitsForAnAppendIsToldInTime that nobody knows, as long as he said that he waits; it may hold yet.
@@ -19,7 +19,7 @@ func TestWhoWaitsForAnAppendIsToldInTime(t *testing.T) {
 	w.Nodes[1].Pause()
 	w.Nodes[2].Pause() // without whom the first cannot leave the second out
 	var o outcome
-	w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o, WaitMax: 2 * core.Second,
+	w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o, WaitMax: 2 * core.Second,
 		Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 	at := w.Now()
 	w.Until(10*core.Second, func() bool { return len(o.errs) > 0 })

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestALeaderIsAskedBeforeItKnows: a client heard from another node who leads now. That one is
@@ -26,7 +26,7 @@ func TestALeaderIsAskedBeforeItKnows(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.wire(first, next).late, w.wire(next, next%3+1).late = 200*core.Millisecond, 200*core.Millisecond
-	w.Nodes[first-1].Ask(&shard.Ask{Name: "s", Move: []core.NodeID{next, first, next%3 + 1}, Done: func(err error) {
+	w.Nodes[first-1].Ask(&request.Move{Name: "s", To: []core.NodeID{next, first, next%3 + 1}, Done: func(err error) {
 		if err != nil {
 			t.Error(err)
 		}
@@ -41,7 +41,7 @@ func TestALeaderIsAskedBeforeItKnows(t *testing.T) {
 	epoch, asked, answers := seen(first).Epoch, w.Now(), 0
 	for _, find := range []core.Find{{Kind: core.FindEpochEnd, Epoch: epoch - 1}, {Kind: core.FindEnd}} {
 		find.Stream, find.Here, find.IfEpoch = st.ID, true, epoch
-		w.Nodes[next-1].Ask(&shard.Ask{Find: &find, FindDone: func(f core.Found, err error) {
+		w.Nodes[next-1].Ask(&request.Find{Args: &find, Done: func(f core.Found, err error) {
 			if answers++; err != nil || f.Offset != 1 {
 				t.Errorf("%+v: offset %d, %v", find, f.Offset, err)
 			}
@@ -55,8 +55,8 @@ func TestALeaderIsAskedBeforeItKnows(t *testing.T) {
 	}
 	// An epoch that nobody knows is told so, in the end.
 	var err error
-	w.Nodes[next-1].Ask(&shard.Ask{Find: &core.Find{Stream: st.ID, Here: true, IfEpoch: epoch + 5},
-		FindDone: func(_ core.Found, e error) { err = e }})
+	w.Nodes[next-1].Ask(&request.Find{Args: &core.Find{Stream: st.ID, Here: true, IfEpoch: epoch + 5},
+		Done: func(_ core.Found, e error) { err = e }})
 	w.Until(5*core.Second, func() bool { return err != nil })
 	if e, ok := err.(*core.Error); !ok || e.Kind != core.Unavailable || e.Epoch != epoch {
 		t.Errorf("an unknown epoch: %v", err)

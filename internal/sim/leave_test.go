@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // In a rolling restart, a node stops some seconds after another has returned. Its groups may be busy or quiesced.
@@ -23,7 +23,7 @@ func TestShutdownAfterAnotherNodesRestartIsQuick(t *testing.T) {
 		run := func(d core.Time) {
 			for end := w.Now() + d; w.Now() < end; w.Run(30 * core.Millisecond) {
 				for _, st := range streams[:3] {
-					w.Nodes[2].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1}}}}})
+					w.Nodes[2].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1}}}}})
 				}
 			}
 		}
@@ -35,7 +35,7 @@ func TestShutdownAfterAnotherNodesRestartIsQuick(t *testing.T) {
 		}
 		run(core.Time(1+seed) * core.Second / 2)
 		left := false
-		w.Nodes[1+seed%2].Ask(&shard.Ask{Stop: true, Done: func(error) { left = true }})
+		w.Nodes[1+seed%2].Ask(&request.Stop{Done: func(error) { left = true }})
 		if run(core.Second); !left {
 			t.Errorf("seed %d: the node still leads after a second", seed)
 		}

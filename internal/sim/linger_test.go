@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // publishInterval is the time between the messages of a steady publisher.
@@ -48,7 +48,7 @@ func (q *steadyQueue) publish(n, size int, linger bool) (writes int) {
 	for range n {
 		id := len(q.sentAt)
 		q.sentAt = append(q.sentAt, q.w.Now())
-		q.entry.Ask(&shard.Ask{Appends: []core.Append{{Stream: q.st.ID, Linger: linger, To: q, Token: uint64(id),
+		q.entry.Ask(&request.Append{Appends: []core.Append{{Stream: q.st.ID, Linger: linger, To: q, Token: uint64(id),
 			Records: []core.Record{{Stamp: -1, Value: fmt.Appendf(nil, "%*d", size, id)}}}}})
 		q.w.Run(publishInterval)
 	}
@@ -106,7 +106,7 @@ func TestPipelinedAcksAreReplicatedWithMessages(t *testing.T) {
 	ack := func() {
 		o := c.hold[0]
 		c.hold = c.hold[1:]
-		q.leader.Ask(&shard.Ask{Settles: []core.Settle{{Stream: q.st.ID, Consumer: c.id, To: done,
+		q.leader.Ask(&request.Settle{Settles: []core.Settle{{Stream: q.st.ID, Consumer: c.id, To: done,
 			Verdicts: []core.Verdict{{From: o, To: o, Outcome: core.Accept}}}}})
 	}
 	q.publish(1, 10, false)
@@ -165,7 +165,7 @@ func TestAppendsToADeletedQueueAreAnsweredOnce(t *testing.T) {
 			q := newSteadyQueue(t, shardedSeeds+uint64(entry))
 			q.entry = q.w.Nodes[entry]
 			q.publish(60, 10, linger)
-			q.entry.Ask(&shard.Ask{Remove: true, Name: "q", Done: func(error) {}})
+			q.entry.Ask(&request.Remove{Name: "q", Done: func(error) {}})
 			q.publish(100, 10, linger)
 			if q.awaitAnswers(t); q.failed == 0 {
 				t.Error("no append failed after the queue was deleted")

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // The bounds of the liveness check.
@@ -257,8 +258,8 @@ func (l *liveness) commitsMetadata(n *Node, within core.Time) bool {
 			l.w.After(50*core.Millisecond, put)
 			return
 		}
-		n.Ask(&shard.Ask{Put: []core.Change{{Key: "liveness", Value: []byte{1}}},
-			PutDone: func(_ core.Revision, err error) {
+		n.Ask(&request.Put{Changes: []core.Change{{Key: "liveness", Value: []byte{1}}},
+			Done: func(_ core.Revision, err error) {
 				if done = err == nil; !done { // for example, the node did not know yet that it was fenced
 					l.w.After(50*core.Millisecond, put)
 				}

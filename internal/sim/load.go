@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // subject is one stream under test, with all that its clients know of it.
@@ -83,7 +83,7 @@ func (p *producer) send() {
 	p.open[uint64(p.seq)] = v
 	p.s.sent[v] = true
 	p.s.meter.begin(opPublish, p.n, v)
-	p.n.Ask(&shard.Ask{Appends: []core.Append{{Stream: p.s.id, Token: uint64(p.seq), To: p,
+	p.n.Ask(&request.Append{Appends: []core.Append{{Stream: p.s.id, Token: uint64(p.seq), To: p,
 		Records: []core.Record{{Stamp: -1, Key: p.s.w.padding(), Value: []byte(v)}}}}})
 }
 
@@ -142,7 +142,7 @@ func (b *batcher) send() {
 			b.flying = true
 			b.try++
 			try, run := b.try, n.run
-			n.Ask(&shard.Ask{Appends: []core.Append{{Stream: b.s.id, Batch: data, Here: true, Token: try, To: b}}})
+			n.Ask(&request.Append{Appends: []core.Append{{Stream: b.s.id, Batch: data, Here: true, Token: try, To: b}}})
 			b.s.w.After(core.Second, func() {
 				if b.try == try && (n.run != run || b.flying) {
 					b.flying = false // the client gives up waiting
@@ -206,7 +206,7 @@ func (s *subject) consume(n *Node, id core.ConsumerID) {
 			s.w.After(20*core.Millisecond, attach)
 			return
 		}
-		n.Ask(&shard.Ask{Attach: &core.Attach{Stream: s.id, Consumer: id, Messages: 20, Renew: true}, Holder: t,
+		n.Ask(&request.Attach{Args: &core.Attach{Stream: s.id, Consumer: id, Messages: 20, Renew: true}, Holder: t,
 			Done: func(err error) {
 				if err != nil {
 					s.w.After(50*core.Millisecond, attach)
@@ -263,7 +263,7 @@ func (t *taker) Lent(ls []core.Lend) {
 			if verdict.Outcome == core.Accept {
 				ask.To, ask.Token = t, t.next
 			}
-			t.n.Ask(&shard.Ask{Settles: []core.Settle{ask}})
+			t.n.Ask(&request.Settle{Settles: []core.Settle{ask}})
 		})
 	}
 }
@@ -368,8 +368,8 @@ func (s *subject) watch(n *Node) {
 		if n.runs() && !flying {
 			flying = true
 			run := n.run
-			n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: s.id, From: from, BytesMax: 1 << 20}},
-				BytesMax: 1 << 20, Copy: true}, ReadDone: func(as []core.ReadAnswer) {
+			n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: s.id, From: from, BytesMax: 1 << 20}},
+				BytesMax: 1 << 20, Copy: true}, Done: func(as []core.ReadAnswer) {
 				if flying = false; n.run != run || as[0].Err != nil {
 					return
 				}
@@ -411,8 +411,8 @@ func (s *subject) read(n *Node, copied bool) []string {
 	from := core.Offset(0)
 	for {
 		var as []core.ReadAnswer
-		n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: s.id, From: from, BytesMax: 1 << 20}},
-			BytesMax: 1 << 20, Copy: copied}, ReadDone: func(x []core.ReadAnswer) { as = x }})
+		n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: s.id, From: from, BytesMax: 1 << 20}},
+			BytesMax: 1 << 20, Copy: copied}, Done: func(x []core.ReadAnswer) { as = x }})
 		if !s.w.Until(10*core.Second, func() bool { return as != nil }) {
 			s.broken(Silent, "a read is not answered")
 			return nil

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -41,7 +41,7 @@ func (r *runner) operate(about *Node, o core.Operation, done func(error)) bool {
 		if n != about && n.runs() && n.Member {
 			run := n.run
 			r.answerLost = func() bool { return n.run != run }
-			n.Ask(&shard.Ask{Operate: &o, Done: done})
+			n.Ask(&request.Operate{Args: &o, Done: done})
 			return true
 		}
 	}
@@ -135,11 +135,11 @@ func (r *runner) left(n *Node, done func(empty bool)) {
 				end(false)
 			}
 		})
-		o.Ask(&shard.Ask{Sync: true, Done: func(err error) {
+		o.Ask(&request.Sync{Done: func(err error) {
 			if err != nil || o.run != run || told {
 				return
 			}
-			o.Ask(&shard.Ask{Leaving: n.ID, LeavingDone: func(l core.Leaving, _ error) {
+			o.Ask(&request.Leaving{Node: n.ID, Done: func(l core.Leaving, _ error) {
 				if !told {
 					told = true
 					end(l.Copies == 0 && l.Counts == 0 && !l.Votes)

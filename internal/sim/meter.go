@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // The kinds of operation that a meter times.
@@ -120,7 +120,7 @@ func (s *subject) follow(n *Node) {
 	var fetch func(until core.Offset)
 	fetch = func(until core.Offset) {
 		read := &core.Read{Parts: []core.ReadPart{{Stream: s.id, From: from, BytesMax: 1 << 20}}, BytesMax: 1 << 20}
-		n.Ask(&shard.Ask{Read: read, ReadDone: func(as []core.ReadAnswer) {
+		n.Ask(&request.Read{Args: read, Done: func(as []core.ReadAnswer) {
 			a := &as[0]
 			if k := len(a.Batches); k > 0 {
 				h, _ := record.Parse(a.Batches[k-1])

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // Raft commits entries without the disk of one replica, which can even be the leader. That replica must not count as in
@@ -43,7 +43,7 @@ func changeModeWithDiskFault(t *testing.T, to core.Policy, id core.NodeID, fault
 			t.Fatal(err)
 		}
 	}
-	client.Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &to}, StreamDone: func(*core.Stream, error) {}})
+	client.Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: &to}, Done: func(*core.Stream, error) {}})
 	w.Run(200 * core.Millisecond)
 	def := client.Streams["s"]
 	if def.Policy != to {
@@ -103,7 +103,7 @@ func TestChangeToMajorityKeepsTheMinimumOfInSyncReplicas(t *testing.T) {
 			}
 			w.Run(tt.detection)
 			var refusal error
-			d.client.Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &to}, StreamDone: func(_ *core.Stream, err error) { refusal = err }})
+			d.client.Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: &to}, Done: func(_ *core.Stream, err error) { refusal = err }})
 			w.Run(3 * core.Second)
 			if refused := refusal != nil; refused != tt.refused {
 				t.Errorf("the change returned %v, want a refusal: %t", refusal, tt.refused)

@@ -7,6 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/service/tier"
 )
 
@@ -64,7 +65,7 @@ func (x *moveWrite) Appended(_ uint64, _ core.Appended, err error) {
 
 func (m *moveRun) write(l *movedLog, n *Node, value string, padding int) string {
 	l.sent[value] = true
-	n.Ask(&shard.Ask{Appends: []core.Append{{Stream: l.id, To: &moveWrite{m, l, value},
+	n.Ask(&request.Append{Appends: []core.Append{{Stream: l.id, To: &moveWrite{m, l, value},
 		Records: []core.Record{{Stamp: -1, Key: make([]byte, padding), Value: []byte(value)}}}}})
 	return value
 }
@@ -178,7 +179,7 @@ func (m *moveRun) readDisk(l *movedLog, n *Node) {
 	for from := l.local(); from < l.stored; {
 		var a *core.ReadAnswer
 		read := &core.Read{Parts: []core.ReadPart{{Stream: l.id, From: from, BytesMax: 1 << 20}}, Copy: true, Here: true}
-		n.push(shard.Event{Kind: shard.Asked, Ask: &shard.Ask{Read: read, ReadDone: func(as []core.ReadAnswer) { a = &as[0] }}})
+		n.push(shard.Event{Kind: shard.Asked, Ask: &request.Read{Args: read, Done: func(as []core.ReadAnswer) { a = &as[0] }}})
 		if !m.w.Until(5*core.Second, func() bool { return a != nil }) || len(a.Batches) == 0 {
 			l.broken(Thinned, "node %d does not read offset %d from its disk: %+v", n.ID, from, a)
 			return

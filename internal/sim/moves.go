@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -319,7 +319,7 @@ func (m *moveRun) unsettled() *core.Stream {
 
 func (r *runner) setRepairDelay(d core.Time) {
 	n := r.w.Nodes[0]
-	n.Ask(&shard.Ask{Operate: &core.Operation{RepairAfterMs: new(int64(d / core.Millisecond))}, Done: func(error) {}})
+	n.Ask(&request.Operate{Args: &core.Operation{RepairAfterMs: new(int64(d / core.Millisecond))}, Done: func(error) {}})
 	if !r.w.Until(5*core.Second, func() bool { return core.DecodeRepairDelay(n.Docs[core.RepairDelayKey].Value) == d }) {
 		r.fail(Stuck, "the repair delay was not set")
 	}

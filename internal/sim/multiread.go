@@ -2,7 +2,7 @@ package sim
 
 import (
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // multiReader reads all partitions at one node with a single waiting Read, as a Kafka consumer does.
@@ -63,7 +63,7 @@ func (m *multiReader) read() {
 		return
 	}
 	m.open, m.run = read, m.n.run
-	m.n.Ask(&shard.Ask{Read: read, ReadDone: func(answers []core.ReadAnswer) {
+	m.n.Ask(&request.Read{Args: read, Done: func(answers []core.ReadAnswer) {
 		if m.open != read {
 			m.r.fail(Foreign, "node %d answered a read twice", m.n.ID)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal"
 	"trine/internal/journal/vfs"
 	"trine/internal/service/tier"
@@ -252,7 +253,7 @@ func (n *Node) redial(l *wire, after core.Time) {
 }
 
 // Ask has the node's shard asked something.
-func (n *Node) Ask(a *shard.Ask) {
+func (n *Node) Ask(a request.Request) {
 	if n.up && !n.askTier(a) {
 		n.push(shard.Event{Kind: shard.Asked, Ask: a})
 	}

@@ -2,9 +2,8 @@ package sim
 
 import "trine/internal/core"
 
-// olderEvery: of so many seeds, one begins with nodes that know an earlier cluster version, and pass over what
-// came later, as earlier releases do. Whoever is started again knows the newest, and once all do, the cluster
-// is raised in the middle of everything.
+// One in olderEvery seeds begins with nodes of the previous release. A node that restarts runs the current one, and once all
+// do, the cluster version is raised amid the faults.
 const olderEvery = 10
 
 // release gives the version with which a cluster of the node's program begins, and the one that it knows.
@@ -14,23 +13,8 @@ func (n *Node) release() (born, knows int) {
 		return core.ClusterVersion, core.ClusterVersion
 	case n.was.Incarnation == 0:
 		return n.w.older, n.w.older
-	case n.w.lies.is(EarlyCommand):
-		n.w.lies.Times++
-		return core.ClusterVersion, core.ClusterVersion
 	}
 	return n.w.older, core.ClusterVersion
-}
-
-// isUpgradedFirst: one node runs the newer release, whose commands the others pass over.
-func (r *runner) isUpgradedFirst() bool {
-	if r.open("log", core.Majority(3), false, 1, 2, 3) == nil {
-		return false
-	}
-	n := r.w.Nodes[r.w.rng.IntN(3)]
-	n.Kill("it is upgraded")
-	r.start(n)
-	r.w.Run(core.Second)
-	return true
 }
 
 // raised starts every node again, after which the version must be the newer one everywhere.

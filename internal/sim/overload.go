@@ -5,6 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // The overload check is a scale model. It has a fraction of the streams of a large cluster, and its steps are smaller
@@ -90,7 +91,7 @@ func (o *overload) defineStreams(count int) bool {
 			d.Policy, d.Queue = core.Majority(3), &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}
 		}
 		d.At = []core.NodeID{w.Nodes[i%3].ID, w.Nodes[(i+1)%3].ID, w.Nodes[(i+2)%3].ID}
-		w.Nodes[0].Ask(&shard.Ask{Define: &d, StreamDone: func(s *core.Stream, err error) {
+		w.Nodes[0].Ask(&request.Define{Args: &d, Done: func(s *core.Stream, err error) {
 			if err == nil {
 				o.streams = append(o.streams, s)
 			}
@@ -130,7 +131,7 @@ func (o *overload) await(limit core.Time, done func() bool) bool {
 func (o *overload) writeAll() bool {
 	for _, s := range o.streams {
 		o.pending++
-		o.w.Nodes[o.w.rng.IntN(3)].Ask(&shard.Ask{Appends: []core.Append{{Stream: s.ID, To: o,
+		o.w.Nodes[o.w.rng.IntN(3)].Ask(&request.Append{Appends: []core.Append{{Stream: s.ID, To: o,
 			Records: []core.Record{{Stamp: -1, Value: []byte(s.Name)}}}}})
 	}
 	if !o.await(30*core.Second, func() bool { return o.pending == 0 }) {

@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/pace"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/tests/support/testsize"
 )
 
@@ -37,7 +37,7 @@ const strandedAfter = core.Second
 
 func (c *largeWriter) connect(n *Node) {
 	c.n, c.consumer, c.strandedFrom = n, c.consumer+1000, 0
-	n.Ask(&shard.Ask{Attach: &core.Attach{Stream: c.st.ID, Consumer: c.consumer, Messages: 10, Bytes: 1 << 30, Renew: true},
+	n.Ask(&request.Attach{Args: &core.Attach{Stream: c.st.ID, Consumer: c.consumer, Messages: 10, Bytes: 1 << 30, Renew: true},
 		Holder: c, Done: func(error) {}})
 	c.send()
 }
@@ -46,7 +46,7 @@ func (c *largeWriter) send() {
 	if c.attempt++; c.sentAt == 0 {
 		c.sentAt = c.n.w.now
 	}
-	c.n.Ask(&shard.Ask{Appends: []core.Append{{Stream: c.st.ID, To: c, Token: c.attempt, Ack: c.ack,
+	c.n.Ask(&request.Append{Appends: []core.Append{{Stream: c.st.ID, To: c, Token: c.attempt, Ack: c.ack,
 		Records: []core.Record{{Stamp: -1, Key: fmt.Append(nil, c.next), Value: make([]byte, largeMessage)}}}}})
 }
 
@@ -76,7 +76,7 @@ func (c *largeWriter) Lent(ls []core.Lend) {
 	for _, l := range ls {
 		c.got[string(l.Record.Key)] = true
 		if l.Consumer == c.consumer {
-			c.n.Ask(&shard.Ask{Settles: []core.Settle{{Stream: c.st.ID, Consumer: c.consumer,
+			c.n.Ask(&request.Settle{Settles: []core.Settle{{Stream: c.st.ID, Consumer: c.consumer,
 				Verdicts: []core.Verdict{{From: l.Offset, To: l.Offset, Outcome: core.Accept}}}}})
 		}
 	}
@@ -94,7 +94,7 @@ func (c *largeWriter) followRedirect(healthy *Node) {
 	case c.strandedFrom == 0:
 		c.strandedFrom = now
 	case now-c.strandedFrom >= strandedAfter:
-		c.n.Ask(&shard.Ask{Detach: &core.DetachAsk{Stream: c.st.ID, Consumer: core.Consumer{ID: c.consumer}}, Done: func(error) {}})
+		c.n.Ask(&request.Detach{Args: &core.DetachAsk{Stream: c.st.ID, Consumer: core.Consumer{ID: c.consumer}}, Done: func(error) {}})
 		c.connect(healthy)
 	}
 }
@@ -286,7 +286,7 @@ func TestLinkThatStallsDespiteProbesIsSuspended(t *testing.T) {
 	w.Run(2 * core.Second)
 	w.DropLarger(1, 3, 2*core.ProbeBytes)
 	var result outcome
-	w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &result,
+	w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &result,
 		Records: []core.Record{{Stamp: -1, Value: make([]byte, 4*core.ProbeBytes)}}}}})
 	if err := serves(w, w.Nodes[0], st, 6*core.Second); err != nil {
 		t.Fatal(err)
@@ -306,7 +306,7 @@ func TestSlowProgressIsNoStall(t *testing.T) {
 		"a message that takes ten seconds": func(s *lossScenario) {
 			s.SetBandwidth(1, 2, 200_000)
 			s.SetBandwidth(1, 3, 200_000)
-			s.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: s.writers[0].st.ID, To: &outcome{},
+			s.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: s.writers[0].st.ID, To: &outcome{},
 				Records: []core.Record{{Stamp: -1, Value: make([]byte, 1_000_000)}}}}})
 		},
 		"long links with some loss": func(s *lossScenario) {

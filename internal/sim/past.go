@@ -5,7 +5,7 @@ import (
 	"syscall"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -46,7 +46,7 @@ func (n *Node) copyRunning() bool {
 		return false
 	}
 	n.copied, n.runsKnown = disk, runs
-	n.Ask(&shard.Ask{Runs: &runs})
+	n.Ask(&request.SetDiskRuns{Args: &runs})
 	return true
 }
 

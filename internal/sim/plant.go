@@ -33,7 +33,6 @@ const (
 	HastyHeir       = "drained leader hands over what it has alone"
 	HollowCopy      = "copy made for balance lacks records"
 	ForgottenEnd    = "copy that goes on alone forgets its end"
-	EarlyCommand    = "new command before the cluster is raised"
 
 	EarlyConfirmation = "change confirmed before every node has it"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -24,7 +24,7 @@ func TestAPowerCutIsToldThoughTheNextRunDies(t *testing.T) {
 	}
 	var o outcome
 	for i := range 10 {
-		w.Nodes[1].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{
+		w.Nodes[1].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{
 			{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 	}
 	if !w.Until(core.Second, func() bool { return len(o.got) == 10 }) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // The leaders check for idle producers during all faults, and then on streams that have quiesced.
@@ -16,7 +16,7 @@ func TestProducersExpireOnAllReplicas(t *testing.T) {
 	for seed := range uint64(seeds(t, 4)) {
 		report := runWith(3, 1+seed, nil, "", func(r *runner) {
 			w := r.w
-			ask := func(request func(core.StreamID) *shard.Ask) {
+			ask := func(request func(core.StreamID) request.Request) {
 				for _, n := range w.Nodes {
 					for _, name := range slices.Sorted(maps.Keys(n.Streams)) {
 						if n.runs() {
@@ -26,17 +26,17 @@ func TestProducersExpireOnAllReplicas(t *testing.T) {
 				}
 			}
 			countProducers := func() (count int) {
-				ask(func(id core.StreamID) *shard.Ask {
-					return &shard.Ask{Survey: &core.SurveyAsk{Stream: id, Producers: true},
-						SurveyDone: func(s core.Survey, _ error) { count += len(s.Producers) }}
+				ask(func(id core.StreamID) request.Request {
+					return &request.Survey{Args: &core.SurveyAsk{Stream: id, Producers: true},
+						Done: func(s core.Survey, _ error) { count += len(s.Producers) }}
 				})
 				w.Run(core.Second)
 				return count
 			}
 			var check func()
 			check = func() {
-				ask(func(id core.StreamID) *shard.Ask {
-					return &shard.Ask{Expire: &core.ProducerExpiry{Stream: id, IdleMs: idleMs}, Done: func(error) {}}
+				ask(func(id core.StreamID) request.Request {
+					return &request.ExpireProducers{Args: &core.ProducerExpiry{Stream: id, IdleMs: idleMs}, Done: func(error) {}}
 				})
 				w.After(700*core.Millisecond, check)
 			}

@@ -8,7 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/core/pace"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 var replicatedModes = []core.Policy{core.Majority(3), core.Mirror(3, core.FlushEach), core.InSync(3, 2, core.FlushLazy),
@@ -59,7 +59,7 @@ func TestRestartedFollowerCountsOnlyAfterCatchingUp(t *testing.T) {
 				writeBacklog(w.Nodes[0], st.ID, c.missed)
 				w.Run(500 * core.Millisecond)
 				if c.newLeader {
-					w.Nodes[0].Ask(&shard.Ask{Name: "s", Move: []core.NodeID{2, 1, 3}, Done: func(error) {}})
+					w.Nodes[0].Ask(&request.Move{Name: "s", To: []core.NodeID{2, 1, 3}, Done: func(error) {}})
 					w.Run(3 * core.Second)
 				}
 				before := w.Carried(1, 3) + w.Carried(2, 3)
@@ -92,8 +92,8 @@ func TestRestartedMetadataVoterCountsOnlyAfterCatchingUp(t *testing.T) {
 	w.Nodes[2].Kill("test")
 	w.Run(500 * core.Millisecond)
 	for i := range documents {
-		w.Nodes[0].Ask(&shard.Ask{Put: []core.Change{{Key: fmt.Sprint("key", i), Value: make([]byte, size)}},
-			PutDone: func(_ core.Revision, err error) {
+		w.Nodes[0].Ask(&request.Put{Changes: []core.Change{{Key: fmt.Sprint("key", i), Value: make([]byte, size)}},
+			Done: func(_ core.Revision, err error) {
 				if err != nil {
 					t.Error(err)
 				}
@@ -154,7 +154,7 @@ func TestStreamThatCommitsNothingIsReportedAsStopped(t *testing.T) {
 			}
 			var results outcome
 			for i := range 60 {
-				w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &results, Records: []core.Record{{Stamp: -1}}}}})
+				w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &results, Records: []core.Record{{Stamp: -1}}}}})
 				w.Run(500 * core.Millisecond)
 				if core.Time(i)*500*core.Millisecond < stallDelay {
 					continue

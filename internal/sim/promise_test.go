@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // promised are the policies whose promises are held against what happens.
@@ -77,7 +77,7 @@ func does(t *testing.T, w *World, n *Node, st *core.Stream, read bool) forecast.
 	} else if a.Batch, a.Here = batch(t, "x"), true; now.Leader != 0 && w.Nodes[now.Leader-1].up {
 		n = w.Nodes[now.Leader-1]
 	}
-	n.Ask(&shard.Ask{Appends: []core.Append{a}})
+	n.Ask(&request.Append{Appends: []core.Append{a}})
 	w.Until(3*core.Second, func() bool { return len(o.errs) == 1 })
 	if len(o.errs) == 1 && o.errs[0] == nil {
 		return forecast.Serving
@@ -86,8 +86,8 @@ func does(t *testing.T, w *World, n *Node, st *core.Stream, read bool) forecast.
 		return forecast.Stopped
 	}
 	did := forecast.Stopped
-	n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1000}}, BytesMax: 1000, Copy: true},
-		ReadDone: func(as []core.ReadAnswer) {
+	n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1000}}, BytesMax: 1000, Copy: true},
+		Done: func(as []core.ReadAnswer) {
 			if as[0].Err == nil {
 				did = forecast.ReadOnly
 			}
@@ -105,7 +105,7 @@ func TestALeaderKnowsForHowLongACopyLacksSomething(t *testing.T) {
 		ledEverywhere(w, "s")
 		lag := func(n core.NodeID) (ms core.Time) {
 			var about core.Survey
-			w.Nodes[0].Ask(&shard.Ask{Survey: &core.SurveyAsk{Stream: st.ID, Here: true}, SurveyDone: func(s core.Survey, _ error) {
+			w.Nodes[0].Ask(&request.Survey{Args: &core.SurveyAsk{Stream: st.ID, Here: true}, Done: func(s core.Survey, _ error) {
 				about = s
 			}})
 			w.Run(10 * core.Millisecond)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // settledWorld returns a running cluster of three nodes, and those nodes with the metadata leader first.
@@ -117,7 +117,7 @@ func TestConfirmationOfAnotherNodesChangeNeedsNoHeartbeat(t *testing.T) {
 	for range 10 {
 		confirmed := false
 		nodes[0].changeMetadata(func(error) {
-			nodes[1].Ask(&shard.Ask{Confirm: true, Done: func(err error) { confirmed = err == nil }})
+			nodes[1].Ask(&request.Confirm{Done: func(err error) { confirmed = err == nil }})
 		})
 		if !w.Until(20*core.Millisecond, func() bool { return confirmed }) || nodes[1].order.freshness.Confirmed < w.confirmed {
 			t.Fatalf("revision %d is not confirmed: %+v", w.confirmed, nodes[1].order.freshness)
@@ -142,8 +142,8 @@ func TestOwnedStreamOutlivesOnlyAShortSilence(t *testing.T) {
 		for i := range 2 { // the metadata leader, and a follower
 			w, nodes := settledWorld(t, 1)
 			owner, observer := nodes[i], nodes[2]
-			owner.Ask(&shard.Ask{Define: &core.Definition{Name: "owned", Policy: core.Single(core.FlushLazy), At: []core.NodeID{owner.ID},
-				Owner: core.Owner{Node: owner.ID, Incarnation: owner.self.Incarnation, Conn: 1}}, StreamDone: func(*core.Stream, error) {}})
+			owner.Ask(&request.Define{Args: &core.Definition{Name: "owned", Policy: core.Single(core.FlushLazy), At: []core.NodeID{owner.ID},
+				Owner: core.Owner{Node: owner.ID, Incarnation: owner.self.Incarnation, Conn: 1}}, Done: func(*core.Stream, error) {}})
 			w.Run(core.Second)
 			owner.Pause()
 			w.Run(c.pause)

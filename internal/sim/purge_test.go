@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // fill puts n messages into a queue and waits until they are committed.
@@ -13,7 +13,7 @@ func fill(t *testing.T, w *World, n *Node, st core.StreamID, messages int) {
 	t.Helper()
 	var o outcome
 	for i := range messages {
-		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st, To: &o,
+		n.Ask(&request.Append{Appends: []core.Append{{Stream: st, To: &o,
 			Records: []core.Record{{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 	}
 	if !w.Until(10*core.Second, func() bool { return len(o.got) == messages }) {
@@ -23,14 +23,14 @@ func fill(t *testing.T, w *World, n *Node, st core.StreamID, messages int) {
 
 func purge(w *World, n *Node, st core.StreamID) (int64, error) {
 	purged, err := int64(-1), errWaits
-	n.Ask(&shard.Ask{Purge: &core.PurgeAsk{Stream: st}, PurgeDone: func(k int64, e error) { purged, err = k, e }})
+	n.Ask(&request.Purge{Args: &core.PurgeAsk{Stream: st}, Done: func(k int64, e error) { purged, err = k, e }})
 	w.Until(10*core.Second, func() bool { return err != errWaits })
 	return purged, err
 }
 
 func ready(w *World, n *Node, st core.StreamID) int64 {
 	info, err := core.QueueInfo{}, errWaits
-	n.Ask(&shard.Ask{Inspect: &core.InspectAsk{Stream: st}, InspectDone: func(i core.QueueInfo, e error) { info, err = i, e }})
+	n.Ask(&request.Inspect{Args: &core.InspectAsk{Stream: st}, Done: func(i core.QueueInfo, e error) { info, err = i, e }})
 	if !w.Until(10*core.Second, func() bool { return err != errWaits }) || err != nil {
 		return -1
 	}
@@ -67,7 +67,7 @@ func TestPurgedMessagesStayPurged(t *testing.T) {
 			}
 			fill(t, w, n, st.ID, 10)
 			err := errWaits
-			n.Ask(&shard.Ask{Purge: &core.PurgeAsk{Stream: st.ID}, PurgeDone: func(_ int64, e error) { err = e }})
+			n.Ask(&request.Purge{Args: &core.PurgeAsk{Stream: st.ID}, Done: func(_ int64, e error) { err = e }})
 			w.Run(core.Time(at) * 50 * core.Microsecond)
 			w.Nodes[n.Streams["q"].Leader-1].Kill("test")
 			if n.up && (!w.Until(10*core.Second, func() bool { return err != errWaits }) || err != nil) {

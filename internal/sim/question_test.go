@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // questioned is what the front ends of all nodes were asked about one stream.
@@ -51,7 +52,7 @@ func (q *questioned) ask(n *Node, s core.StreamID) {
 	id := q.asked
 	q.since[id] = q.newest
 	body := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, id), uint64(n.ID))
-	n.Ask(&shard.Ask{Question: &core.Question{Stream: s, Body: body, WaitMax: 2 * core.Second}, QuestionDone: func(b []byte, err error) {
+	n.Ask(&request.Question{Args: &core.Question{Stream: s, Body: body, WaitMax: 2 * core.Second}, Done: func(b []byte, err error) {
 		k := core.KindOf(err)
 		q.kinds[k]++
 		switch {
@@ -152,8 +153,8 @@ func TestAReplacedLeaderIsNeverCertain(t *testing.T) {
 		old := leaderOf(t, w, st.ID)
 		certain := func() bool {
 			var outcomes []error
-			old.Ask(&shard.Ask{Find: &core.Find{Stream: st.ID, Kind: core.FindEnd, Here: true},
-				FindDone: func(_ core.Found, err error) { outcomes = append(outcomes, err) }})
+			old.Ask(&request.Find{Args: &core.Find{Stream: st.ID, Kind: core.FindEnd, Here: true},
+				Done: func(_ core.Found, err error) { outcomes = append(outcomes, err) }})
 			if !w.Until(2*core.Second, func() bool { return len(outcomes) > 0 }) {
 				t.Fatalf("%s: no answer", p.Mode())
 			}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestANodeWithoutACopyReadsToo what a copy may answer, and follows it.
@@ -18,8 +18,8 @@ func TestANodeWithoutACopyReadsToo(t *testing.T) {
 	}
 	for _, n := range w.Nodes {
 		var got []core.ReadAnswer
-		n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1000}}, BytesMin: 1,
-			BytesMax: 1000, Wait: core.Second, Copy: true}, ReadDone: func(as []core.ReadAnswer) { got = as }})
+		n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1000}}, BytesMin: 1,
+			BytesMax: 1000, Wait: core.Second, Copy: true}, Done: func(as []core.ReadAnswer) { got = as }})
 		w.Until(2*core.Second, func() bool { return got != nil })
 		if len(got) != 1 || got[0].Err != nil || got[0].Committed != 1 || len(got[0].Batches) != 1 {
 			t.Errorf("node %d reads %+v", n.ID, got)
@@ -38,8 +38,8 @@ func TestAReaderIsAnsweredThoughNobodyLeads(t *testing.T) {
 	for _, wait := range []core.Time{0, 10 * core.Second} {
 		var got []core.ReadAnswer
 		at := w.Now()
-		w.Nodes[0].Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1000}},
-			BytesMax: 1000, Wait: wait}, ReadDone: func(as []core.ReadAnswer) { got = as }})
+		w.Nodes[0].Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1000}},
+			BytesMax: 1000, Wait: wait}, Done: func(as []core.ReadAnswer) { got = as }})
 		w.Until(60*core.Second, func() bool { return got != nil })
 		if took := w.Now() - at; len(got) != 1 || got[0].Err == nil || took > max(wait, 5*core.Second)+core.Second {
 			t.Errorf("who waits for %d s is told %+v after %d s", wait/core.Second, got, took/core.Second)

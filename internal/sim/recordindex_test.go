@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 const (
@@ -43,7 +43,7 @@ func newDiskBacklog(t *testing.T, w *World, set core.QueueSettings, prepare func
 			Headers: []core.Header{{Key: "n", Value: fmt.Append(nil, i)}}}
 		prepare(i, &r)
 		if b.records = append(b.records, r); i%32 == 31 {
-			last.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Records: b.records[i-31 : i+1]}}})
+			last.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Records: b.records[i-31 : i+1]}}})
 			w.Run(5 * core.Millisecond)
 		}
 	}
@@ -56,7 +56,7 @@ func mixedPriorities(i int, r *core.Record) { r.Priority, r.HasPriority = uint8(
 var strictPriorities = core.QueueSettings{QueueOptions: core.QueueOptions{StrictPriorities: true, TrackReturns: true}}
 
 func (b *diskBacklog) attach() {
-	b.n.Ask(&shard.Ask{Attach: &core.Attach{Stream: b.stream, Consumer: b.id, Bytes: 1 << 30}, Holder: b.watcher, Done: func(error) {}})
+	b.n.Ask(&request.Attach{Args: &core.Attach{Stream: b.stream, Consumer: b.id, Bytes: 1 << 30}, Holder: b.watcher, Done: func(error) {}})
 }
 
 // receive returns the offsets of the next n deliveries, which it requests 64 at a time and settles with an outcome.
@@ -65,7 +65,7 @@ func (b *diskBacklog) receive(n int, outcome core.Outcome) (offsets []core.Offse
 	for len(offsets) < n {
 		credit := min(64, n-len(offsets))
 		b.lends = nil
-		b.n.Ask(&shard.Ask{Credit: &core.Credit{Stream: b.stream, Consumer: b.id, Messages: int32(credit)}})
+		b.n.Ask(&request.Credit{Args: &core.Credit{Stream: b.stream, Consumer: b.id, Messages: int32(credit)}})
 		if !b.w.Until(20*core.Second, func() bool { return len(b.lends) == credit }) {
 			b.t.Fatalf("received %d of %d messages", len(offsets)+len(b.lends), n)
 		}
@@ -181,11 +181,11 @@ func TestIndexedBacklogSurvivesRequeuesMovesFailoverAndPurge(t *testing.T) {
 	expect("after a failover", 256, core.Accept)
 
 	purged := int64(-1)
-	b.n.Ask(&shard.Ask{Purge: &core.PurgeAsk{Stream: b.stream}, PurgeDone: func(n int64, _ error) { purged = n }})
+	b.n.Ask(&request.Purge{Args: &core.PurgeAsk{Stream: b.stream}, Done: func(n int64, _ error) { purged = n }})
 	if w.Run(core.Second); purged != int64(len(want)) {
 		t.Fatalf("purged %d messages, want %d", purged, len(want))
 	}
 	b.records, want = append(b.records, core.Record{Stamp: b.n.now().Wall, Value: []byte("new")}), []core.Offset{backlogMessages}
-	b.n.Ask(&shard.Ask{Appends: []core.Append{{Stream: b.stream, Records: b.records[backlogMessages:]}}})
+	b.n.Ask(&request.Append{Appends: []core.Append{{Stream: b.stream, Records: b.records[backlogMessages:]}}})
 	expect("after a purge", 1, core.Accept)
 }

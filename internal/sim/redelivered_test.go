@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 func TestOnlyACrashMarksFirstDeliveriesAsRedelivered(t *testing.T) {
@@ -15,7 +15,7 @@ func TestOnlyACrashMarksFirstDeliveriesAsRedelivered(t *testing.T) {
 		return func(t *testing.T, w *World) {
 			stopped := !orderly
 			if orderly {
-				w.Nodes[0].Ask(&shard.Ask{Stop: true, Done: func(error) { stopped = true }})
+				w.Nodes[0].Ask(&request.Stop{Done: func(error) { stopped = true }})
 			}
 			w.Until(5*core.Second, func() bool { return stopped })
 			w.Run(100 * core.Millisecond) // a stopping node flushes its disk
@@ -26,14 +26,14 @@ func TestOnlyACrashMarksFirstDeliveriesAsRedelivered(t *testing.T) {
 		}
 	}
 	move := func(to ...core.NodeID) func(*testing.T, *World) {
-		return func(_ *testing.T, w *World) { w.Nodes[0].Ask(&shard.Ask{Name: "q", Move: to, Done: func(error) {}}) }
+		return func(_ *testing.T, w *World) { w.Nodes[0].Ask(&request.Move{Name: "q", To: to, Done: func(error) {}}) }
 	}
 	alter := func(_ *testing.T, w *World) {
 		other := core.Majority(3)
 		if w.Nodes[0].Streams["q"].Policy.Raft() {
 			other = core.InSync(3, 2, core.FlushEach)
 		}
-		w.Nodes[0].Ask(&shard.Ask{Name: "q", Alter: &core.Alteration{Policy: &other}, StreamDone: func(*core.Stream, error) {}})
+		w.Nodes[0].Ask(&request.Alter{Name: "q", Args: &core.Alteration{Policy: &other}, Done: func(*core.Stream, error) {}})
 	}
 	for _, policy := range []core.Policy{core.Single(core.FlushEach), core.Majority(1), core.Majority(2), core.Majority(3), core.Mirror(3, core.FlushEach)} {
 		for name, event := range map[string]struct {
@@ -87,7 +87,7 @@ func TestOrderlyRestartOfAllNodesMarksNoBacklog(t *testing.T) {
 				for _, group := range order {
 					running := len(group)
 					for _, i := range group {
-						w.Nodes[i].Ask(&shard.Ask{Stop: true, Done: func(error) {
+						w.Nodes[i].Ask(&request.Stop{Done: func(error) {
 							w.After(20*core.Millisecond, func() { // a stopping node flushes its disk
 								w.Nodes[i].Kill("test")
 								running--

@@ -4,17 +4,17 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 func TestDeletionIsRepeatedAfterAFullDiskHasRefusedIt(t *testing.T) {
 	t.Parallel()
 	w, st := withQueue(t, core.Mirror(3, core.FlushEach), 1, 2, 3)
-	w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: make([]core.Record, 10)}}})
+	w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: make([]core.Record, 10)}}})
 	w.Run(core.Second)
 	n := w.Nodes[2]
 	n.FillDisk(NoSpace)
-	w.Nodes[0].Ask(&shard.Ask{Name: st.Name, Remove: true, Done: func(error) {}})
+	w.Nodes[0].Ask(&request.Remove{Name: st.Name, Done: func(error) {}})
 	if w.Run(3 * core.Second); n.Streams[st.Name] != nil || n.j.Bytes(st.ID) == 0 {
 		t.Fatalf("the full node knows %+v, and has %d bytes of it", n.Streams[st.Name], n.j.Bytes(st.ID))
 	}
@@ -28,8 +28,8 @@ func TestMovedRaftGroupElectsItsLeaderAfterARestartAtAnyMoment(t *testing.T) {
 	t.Parallel()
 	for steps := range 14 {
 		w, st := withQueue(t, core.Majority(1), 1)
-		w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: make([]core.Record, 1)}}})
-		w.Nodes[0].Ask(&shard.Ask{Name: st.Name, Move: []core.NodeID{3}, Done: func(error) {}})
+		w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{}, Records: make([]core.Record, 1)}}})
+		w.Nodes[0].Ask(&request.Move{Name: st.Name, To: []core.NodeID{3}, Done: func(error) {}})
 		n := w.Nodes[2]
 		w.Until(10*core.Second, func() bool { v := n.Streams[st.Name]; return v.Leader == 3 && len(v.Members) == 1 })
 		w.Run(100 * core.Microsecond << steps)

@@ -7,14 +7,14 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // put changes the catalog and waits until that is agreed.
 func put(t *testing.T, w *World, n *Node, cs ...core.Change) {
 	t.Helper()
 	err := errWaits
-	n.Ask(&shard.Ask{Put: cs, PutDone: func(_ core.Revision, e error) { err = e }})
+	n.Ask(&request.Put{Changes: cs, Done: func(_ core.Revision, e error) { err = e }})
 	if !w.Until(5*core.Second, func() bool { return err != errWaits }) || err != nil {
 		t.Fatalf("put: %v", err)
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestARenamedQueueKeepsItsMessagesAndTakesMore: what is under way to it meanwhile arrives too.
@@ -17,9 +17,9 @@ func TestARenamedQueueKeepsItsMessagesAndTakesMore(t *testing.T) {
 		err := errWaits
 		for i, n := range w.Nodes {
 			if i == 1 {
-				n.Ask(&shard.Ask{Put: []core.Change{{Stream: "q", To: "other"}}, PutDone: func(_ core.Revision, e error) { err = e }})
+				n.Ask(&request.Put{Changes: []core.Change{{Stream: "q", To: "other"}}, Done: func(_ core.Revision, e error) { err = e }})
 			}
-			n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{{Stamp: -1}}}}})
+			n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{{Stamp: -1}}}}})
 		}
 		if !w.Until(5*core.Second, func() bool { return len(o.got) == 3 && err != errWaits }) || err != nil {
 			t.Fatalf("%s: %d of 3 are committed, rename: %v", p.Mode(), len(o.got), err)

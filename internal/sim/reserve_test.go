@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 const (
@@ -38,7 +38,7 @@ func (s reserveStory) define(name string, p core.Policy, queue *core.QueueSettin
 // send starts to append a record through node 1.
 func (s reserveStory) send(st *core.Stream, size int) *outcome {
 	o := &outcome{}
-	s.w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: o, Records: []core.Record{{Stamp: -1, Value: make([]byte, size)}}}}})
+	s.w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: o, Records: []core.Record{{Stamp: -1, Value: make([]byte, size)}}}}})
 	return o
 }
 
@@ -115,7 +115,7 @@ func TestOffsetsAreStoredWhileDisksAreFull(t *testing.T) {
 		s.w.Run(core.Millisecond)
 		stored := errWaits
 		update := core.TrackRequest{Stream: log.ID, Update: core.Tracking{Offsets: []core.Tracked{{Name: "reader", Value: 1}}}}
-		s.w.Nodes[1].Ask(&shard.Ask{Track: &update, TrackDone: func(_ core.Tracking, err error) { stored = err }})
+		s.w.Nodes[1].Ask(&request.Track{Args: &update, Done: func(_ core.Tracking, err error) { stored = err }})
 		if s.w.Until(20*core.Second, func() bool { return stored != errWaits }); stored != nil {
 			s.Errorf("storing an offset in the stream: %v", stored)
 		}

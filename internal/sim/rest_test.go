@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestAGroupThatSleptServesAgain: a Raft group without work gives its state back. The next
@@ -42,7 +42,7 @@ func TestAClientsBatchIsTakenByAGroupThatSlept(t *testing.T) {
 		}
 		var some [3]outcome
 		for i := range some {
-			n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Batch: produced(n, 3*round+int32(i)), Here: true,
+			n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Batch: produced(n, 3*round+int32(i)), Here: true,
 				Ack: core.AckCommit, To: &some[i]}}})
 			w.Run(core.Millisecond / 2)
 		}
@@ -62,7 +62,7 @@ func TestAStampIsFoundInWhatLeftMemory(t *testing.T) {
 	st := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.Majority(3)})
 	ledEverywhere(w, "s")
 	for i := range 50 {
-		w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+		w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
 			Records: []core.Record{{Stamp: core.Stamp(1000 + i), Value: []byte("x")}}}}})
 		w.Run(10 * core.Millisecond)
 	}
@@ -71,8 +71,8 @@ func TestAStampIsFoundInWhatLeftMemory(t *testing.T) {
 		var found core.Found
 		var err error
 		done := false
-		w.Nodes[1].Ask(&shard.Ask{Find: &core.Find{Stream: st.ID, Kind: core.FindStamp, Stamp: 1000 + core.Stamp(i)},
-			FindDone: func(f core.Found, e error) { found, err, done = f, e, true }})
+		w.Nodes[1].Ask(&request.Find{Args: &core.Find{Stream: st.ID, Kind: core.FindStamp, Stamp: 1000 + core.Stamp(i)},
+			Done: func(f core.Found, e error) { found, err, done = f, e, true }})
 		if !w.Until(5*core.Second, func() bool { return done }) || err != nil || found.Offset != i {
 			t.Errorf("the record of %d is found at %d: %v, %v", i, found.Offset, done, err)
 		}
@@ -134,7 +134,7 @@ func TestWhatIsNotOnTheLeadersDiskIsReadBehindAGap(t *testing.T) {
 		t.Helper()
 		var o outcome
 		for i := range n {
-			w.Nodes[1].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{
+			w.Nodes[1].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{
 				{Stamp: -1, Value: fmt.Append(nil, i)}}}}})
 			w.Run(core.Millisecond)
 		}
@@ -151,8 +151,8 @@ func TestWhatIsNotOnTheLeadersDiskIsReadBehindAGap(t *testing.T) {
 	w.Nodes[0].stall = w.Now() + core.Second
 	put(1)
 	var got []core.ReadAnswer
-	w.Nodes[0].Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1 << 20}}, BytesMax: 1 << 20},
-		ReadDone: func(as []core.ReadAnswer) { got = as }})
+	w.Nodes[0].Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1 << 20}}, BytesMax: 1 << 20},
+		Done: func(as []core.ReadAnswer) { got = as }})
 	if !w.Until(100*core.Millisecond, func() bool { return got != nil }) {
 		t.Fatal("no answer")
 	}

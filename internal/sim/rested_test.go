@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // settler tells a settlement's outcome.
@@ -29,31 +29,31 @@ func TestRequestsAreAnsweredAfterRest(t *testing.T) {
 				return func(done func(error)) {
 					at := c.hold[0]
 					c.hold = c.hold[1:]
-					n.Ask(&shard.Ask{Settles: []core.Settle{{Stream: st.ID, Consumer: c.id, To: settler(done),
+					n.Ask(&request.Settle{Settles: []core.Settle{{Stream: st.ID, Consumer: c.id, To: settler(done),
 						Verdicts: []core.Verdict{{From: at, To: at, Outcome: o}}}}})
 				}
 			}
 			for ask, do := range map[string]func(done func(error)){
 				"accept": settle(core.Accept), "return": settle(core.Return), "reject": settle(core.Reject),
 				"read": func(done func(error)) {
-					n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: 50, BytesMax: 1}}, BytesMax: 1},
-						ReadDone: func(as []core.ReadAnswer) { done(as[0].Err) }})
+					n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: 50, BytesMax: 1}}, BytesMax: 1},
+						Done: func(as []core.ReadAnswer) { done(as[0].Err) }})
 				},
 				"find": func(done func(error)) {
-					n.Ask(&shard.Ask{Find: &core.Find{Stream: st.ID, Kind: core.FindEnd}, FindDone: func(_ core.Found, err error) { done(err) }})
+					n.Ask(&request.Find{Args: &core.Find{Stream: st.ID, Kind: core.FindEnd}, Done: func(_ core.Found, err error) { done(err) }})
 				},
 				"inspect": func(done func(error)) {
-					n.Ask(&shard.Ask{Inspect: &core.InspectAsk{Stream: st.ID}, InspectDone: func(_ core.QueueInfo, err error) { done(err) }})
+					n.Ask(&request.Inspect{Args: &core.InspectAsk{Stream: st.ID}, Done: func(_ core.QueueInfo, err error) { done(err) }})
 				},
 				"trim": func(done func(error)) {
-					n.Ask(&shard.Ask{Trim: &core.Trim{Stream: st.ID, Before: core.Offset(n.ID)}, TrimDone: func(_ core.Offset, err error) { done(err) }})
+					n.Ask(&request.Trim{Args: &core.Trim{Stream: st.ID, Before: core.Offset(n.ID)}, Done: func(_ core.Offset, err error) { done(err) }})
 				},
 				"alter": func(done func(error)) {
-					n.Ask(&shard.Ask{Name: "q", Alter: &core.Alteration{Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1,
-						Priorities: uint8(n.ID)}}, StreamDone: func(_ *core.Stream, err error) { done(err) }})
+					n.Ask(&request.Alter{Name: "q", Args: &core.Alteration{Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1,
+						Priorities: uint8(n.ID)}}, Done: func(_ *core.Stream, err error) { done(err) }})
 				},
 				"attach": func(done func(error)) {
-					n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: core.ConsumerID(n.ID) + 10, Messages: 0},
+					n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: core.ConsumerID(n.ID) + 10, Messages: 0},
 						Holder: &getter{}, Done: done})
 				},
 			} {

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // A stream that gets a small record every second never becomes idle and never fills its tail.
@@ -19,7 +19,7 @@ func TestRetentionRunsOnEveryReplicaOfASlowStream(t *testing.T) {
 			ledEverywhere(w, name)
 			var o outcome
 			for range 80 {
-				w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o,
+				w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o,
 					Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 				w.Run(core.Second)
 				for _, n := range w.Nodes {
@@ -47,8 +47,8 @@ func TestRestartedNodeDoesNotApplyAnEarlierRetention(t *testing.T) {
 	st := define(t, w, w.Nodes[0], core.Definition{Name: "log", Policy: core.InSync(3, 2, core.FlushEach)})
 	ledEverywhere(w, "log")
 	setRetention := func(ms int64) {
-		w.Nodes[1].Ask(&shard.Ask{Name: "log", Alter: &core.Alteration{Keep: &core.Keep{MsMax: ms}},
-			StreamDone: func(_ *core.Stream, err error) {
+		w.Nodes[1].Ask(&request.Alter{Name: "log", Args: &core.Alteration{Keep: &core.Keep{MsMax: ms}},
+			Done: func(_ *core.Stream, err error) {
 				if err != nil {
 					t.Error(err)
 				}
@@ -82,7 +82,7 @@ func TestRestartedNodeDoesNotApplyAnEarlierRetention(t *testing.T) {
 	setRetention(1000) // as an operator does to purge a topic
 	setRetention(3_600_000)
 	for range 100 { // enough for a checkpoint, before the idle catalog makes one
-		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+		n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
 			Records: []core.Record{{Stamp: -1, Value: make([]byte, 50_000)}}}}})
 		w.Run(20 * core.Millisecond)
 	}
@@ -112,13 +112,13 @@ func TestNodeDeletesNothingUntilItKnowsTheCurrentRetention(t *testing.T) {
 		Keep: core.Keep{MsMax: 30_000}})
 	ledEverywhere(w, "log")
 	for range 100 { // enough for a checkpoint
-		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
+		n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &outcome{},
 			Records: []core.Record{{Stamp: -1, Value: make([]byte, 50_000)}}}}})
 		w.Run(20 * core.Millisecond)
 	}
 	n.Kill("test")
-	w.Nodes[0].Ask(&shard.Ask{Name: "log", Alter: &core.Alteration{Keep: &core.Keep{MsMax: 3_600_000}},
-		StreamDone: func(*core.Stream, error) {}})
+	w.Nodes[0].Ask(&request.Alter{Name: "log", Args: &core.Alteration{Keep: &core.Keep{MsMax: 3_600_000}},
+		Done: func(*core.Stream, error) {}})
 	w.Run(core.Minute)
 	w.Isolate(n.ID)
 	if err := n.Start(); err != nil {

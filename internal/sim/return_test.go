@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestAPreferredCopyLeadsAgainWhenItMay: once it is back, after the time that its operator named,
@@ -46,7 +46,7 @@ func TestAPreferredCopyLeadsAgainWhenItMay(t *testing.T) {
 	if led(never, true)() {
 		t.Error("the preferred copy leads, and nobody asked for it")
 	}
-	w.Nodes[0].Ask(&shard.Ask{Name: never, Move: []core.NodeID{3, 1, 2}, Done: func(err error) {
+	w.Nodes[0].Ask(&request.Move{Name: never, To: []core.NodeID{3, 1, 2}, Done: func(err error) {
 		if err != nil {
 			t.Error(err)
 		}

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // watcher is a consumer that records its deliveries and its status.
@@ -25,7 +25,7 @@ func (c *watcher) Ended(core.ConsumerID, error)             {}
 
 func watch(w *World, n *Node, st *core.Stream, id core.ConsumerID, credit int32) *watcher {
 	c := &watcher{n: n, stream: st.ID, id: id}
-	n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: id, Messages: credit, WatchActive: true}, Holder: c,
+	n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: id, Messages: credit, WatchActive: true}, Holder: c,
 		Done: func(error) {}})
 	w.Until(10*core.Second, func() bool { return len(c.active) > 0 })
 	w.Run(100 * core.Millisecond)
@@ -33,11 +33,11 @@ func watch(w *World, n *Node, st *core.Stream, id core.ConsumerID, credit int32)
 }
 
 func (c *watcher) settle(vs ...core.Verdict) {
-	c.n.Ask(&shard.Ask{Settles: []core.Settle{{Stream: c.stream, Consumer: c.id, Verdicts: vs}}})
+	c.n.Ask(&request.Settle{Settles: []core.Settle{{Stream: c.stream, Consumer: c.id, Verdicts: vs}}})
 }
 
 func (c *watcher) leave() {
-	c.n.Ask(&shard.Ask{Detach: &core.DetachAsk{Stream: c.stream, Consumer: core.Consumer{ID: c.id}, Graceful: true},
+	c.n.Ask(&request.Detach{Args: &core.DetachAsk{Stream: c.stream, Consumer: core.Consumer{ID: c.id}, Graceful: true},
 		Done: func(error) {}})
 }
 
@@ -55,7 +55,7 @@ func withSettings(t *testing.T, w *World, set core.QueueSettings, records ...cor
 	ledEverywhere(w, "q")
 	for _, r := range records {
 		r.Stamp = -1
-		w.Nodes[1].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{r}}}})
+		w.Nodes[1].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{r}}}})
 	}
 	w.Run(100 * core.Millisecond)
 	return st
@@ -104,7 +104,7 @@ func TestConsumersLearnOnlyChangesOfTheirStatus(t *testing.T) {
 	first, second := watch(w, w.Nodes[2], st, 1, -1), watch(w, w.Nodes[1], st, 1, -1)
 	w.Nodes[0].Kill("failover")
 	w.Run(5 * core.Second)
-	first.n.Ask(&shard.Ask{Credit: &core.Credit{Stream: st.ID, Consumer: 1, Pause: true}})
+	first.n.Ask(&request.Credit{Args: &core.Credit{Stream: st.ID, Consumer: 1, Pause: true}})
 	first.settle(core.Verdict{Outcome: core.Requeue})
 	w.Run(core.Second)
 	if !slices.Equal(first.active, []bool{true, false}) || !slices.Equal(second.active, []bool{false, true}) ||
@@ -139,7 +139,7 @@ func TestLimitsCountWritesInFlight(t *testing.T) {
 			var o outcome
 			appends := slices.Repeat([]core.Append{{Stream: st.ID, To: &o,
 				Records: []core.Record{{Stamp: -1, Value: make([]byte, 10)}}}}, 60)
-			w.Nodes[0].Ask(&shard.Ask{Appends: appends}) // the queue may not have a leader yet
+			w.Nodes[0].Ask(&request.Append{Appends: appends}) // the queue may not have a leader yet
 			w.Until(10*core.Second, func() bool { return len(o.errs) == len(appends) })
 			outcomes := map[core.Kind]int{}
 			for _, err := range o.errs {

@@ -7,7 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 func linkedQueue(role core.Role) core.Definition {
@@ -16,9 +16,9 @@ func linkedQueue(role core.Role) core.Definition {
 
 func (l *linkedStream) adopt(state core.QueueState) error {
 	l.t.Helper()
-	return l.call(func(done func(error)) *shard.Ask {
-		return &shard.Ask{Done: done,
-			Adopt: &core.Adoption{Stream: l.stream.ID, RoleRevision: l.node().Streams["s"].RoleRevision, State: state}}
+	return l.call(func(done func(error)) request.Request {
+		return &request.Adopt{Done: done,
+			Args: &core.Adoption{Stream: l.stream.ID, RoleRevision: l.node().Streams["s"].RoleRevision, State: state}}
 	})
 }
 
@@ -33,8 +33,8 @@ func TestFencedQueueEndsAttachmentsAndDecidesNothing(t *testing.T) {
 		l.w.Run(20 * core.Second)
 		l.expect("remote consumer", remote.ended, core.NotWritable)
 		l.expect("local consumer", local.ended, core.NotWritable)
-		l.expect("attach", l.call(func(done func(error)) *shard.Ask {
-			return &shard.Ask{Attach: &core.Attach{Stream: l.stream.ID, Consumer: 3}, Holder: remote, Done: done}
+		l.expect("attach", l.call(func(done func(error)) request.Request {
+			return &request.Attach{Args: &core.Attach{Stream: l.stream.ID, Consumer: 3}, Holder: remote, Done: done}
 		}), core.NotWritable)
 		_, err := purge(l.w, l.node(), l.stream.ID)
 		l.expect("purge", err, core.NotWritable)
@@ -62,7 +62,7 @@ func TestFenceAnswersEveryAcknowledgment(t *testing.T) {
 		results := settlementResults{}
 		for o := range core.Offset(total) {
 			l.w.After(core.Time(o)*100*core.Microsecond, func() {
-				c.n.Ask(&shard.Ask{Settles: []core.Settle{{Stream: c.st, Consumer: c.id, To: results, Token: uint64(o),
+				c.n.Ask(&request.Settle{Settles: []core.Settle{{Stream: c.st, Consumer: c.id, To: results, Token: uint64(o),
 					Verdicts: []core.Verdict{{From: o, To: o, Outcome: core.Accept}}}}})
 			})
 		}
@@ -180,7 +180,7 @@ func TestFullQueueRefusesMessagesDuringATakeover(t *testing.T) {
 		var o outcome
 		for i := range core.Time(1000) {
 			l.w.After(i*100*core.Microsecond, func() {
-				l.w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: l.stream.ID, To: &o, Records: []core.Record{{Stamp: -1}}}}})
+				l.w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: l.stream.ID, To: &o, Records: []core.Record{{Stamp: -1}}}}})
 			})
 		}
 		l.setRole(core.RoleChange{})

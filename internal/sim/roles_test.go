@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // linkedStream is a stream in a cluster of three, which a test treats as a link would.
@@ -44,7 +44,7 @@ func (l *linkedStream) node() *Node {
 }
 
 // call runs the cluster until a request has its result.
-func (l *linkedStream) call(request func(done func(error)) *shard.Ask) error {
+func (l *linkedStream) call(request func(done func(error)) request.Request) error {
 	l.t.Helper()
 	err := errWaits
 	l.node().Ask(request(func(e error) { err = e }))
@@ -63,8 +63,8 @@ func (l *linkedStream) expect(what string, err error, want core.Kind) {
 
 func (l *linkedStream) put(changes ...core.Change) {
 	l.t.Helper()
-	l.expect("put", l.call(func(done func(error)) *shard.Ask {
-		return &shard.Ask{Put: changes, PutDone: func(_ core.Revision, err error) { done(err) }}
+	l.expect("put", l.call(func(done func(error)) request.Request {
+		return &request.Put{Changes: changes, Done: func(_ core.Revision, err error) { done(err) }}
 	}), core.OK)
 }
 
@@ -83,7 +83,7 @@ func (l *linkedStream) setRole(r core.RoleChange) core.Progress {
 func (l *linkedStream) report(n *Node, ask core.ProgressAsk) core.ProgressReport {
 	l.t.Helper()
 	var report *core.ProgressReport
-	n.Ask(&shard.Ask{Progress: &ask, ProgressDone: func(r core.ProgressReport) { report = &r }})
+	n.Ask(&request.Progress{Args: &ask, Done: func(r core.ProgressReport) { report = &r }})
 	if !l.w.Until(2*core.Second, func() bool { return report != nil }) {
 		l.t.Fatalf("node %d does not report its progress", n.ID)
 	}
@@ -117,7 +117,7 @@ func (l *linkedStream) append(appends ...core.Append) *outcome {
 	for i := range appends {
 		appends[i].Stream, appends[i].To = l.stream.ID, o
 	}
-	l.node().Ask(&shard.Ask{Appends: appends})
+	l.node().Ask(&request.Append{Appends: appends})
 	if !l.w.Until(20*core.Second, func() bool { return len(o.errs) == len(appends) }) {
 		l.t.Fatalf("%d of %d appends have a result", len(o.errs), len(appends))
 	}
@@ -149,9 +149,9 @@ func (l *linkedStream) copy(epoch core.Epoch, batches ...[]byte) error {
 }
 
 func (l *linkedStream) trim(before core.Offset, copied bool) error {
-	return l.call(func(done func(error)) *shard.Ask {
-		return &shard.Ask{Trim: &core.Trim{Stream: l.stream.ID, Before: before, Copied: copied},
-			TrimDone: func(_ core.Offset, err error) { done(err) }}
+	return l.call(func(done func(error)) request.Request {
+		return &request.Trim{Args: &core.Trim{Stream: l.stream.ID, Before: before, Copied: copied},
+			Done: func(_ core.Offset, err error) { done(err) }}
 	})
 }
 
@@ -221,9 +221,9 @@ func TestTakeoverRaisesTheEpochAndSkipsOffsets(t *testing.T) {
 		}
 		for _, epoch := range []core.Epoch{1, 7, 1999} {
 			var found core.Found
-			l.expect("find", l.call(func(done func(error)) *shard.Ask {
-				return &shard.Ask{Find: &core.Find{Stream: l.stream.ID, Kind: core.FindEpochEnd, Epoch: epoch},
-					FindDone: func(f core.Found, err error) { found = f; done(err) }}
+			l.expect("find", l.call(func(done func(error)) request.Request {
+				return &request.Find{Args: &core.Find{Stream: l.stream.ID, Kind: core.FindEpochEnd, Epoch: epoch},
+					Done: func(f core.Found, err error) { found = f; done(err) }}
 			}), core.OK)
 			if found.Epoch != epoch || found.Offset != 4 {
 				t.Errorf("epoch %d ends at %+v", epoch, found)
@@ -298,7 +298,7 @@ func TestFenceStopsWritesAndKeepsSessionsUsable(t *testing.T) {
 		publish = func() {
 			if publishing {
 				sent++
-				l.w.Nodes[sent%3].Ask(&shard.Ask{Appends: []core.Append{{Stream: l.stream.ID, To: &o, Records: []core.Record{{Stamp: -1}}}}})
+				l.w.Nodes[sent%3].Ask(&request.Append{Appends: []core.Append{{Stream: l.stream.ID, To: &o, Records: []core.Record{{Stamp: -1}}}}})
 				l.w.After(300*core.Microsecond, publish)
 			}
 		}
@@ -410,7 +410,7 @@ func TestProgressReportsALeadershipThatReturns(t *testing.T) {
 	l.progress()
 	report := l.report(l.w.Nodes[0], core.ProgressAsk{})
 	for _, order := range [][]core.NodeID{{2, 1, 3}, {1, 2, 3}} {
-		l.expect("move", l.call(func(done func(error)) *shard.Ask { return &shard.Ask{Name: "s", Move: order, Done: done} }), core.OK)
+		l.expect("move", l.call(func(done func(error)) request.Request { return &request.Move{Name: "s", To: order, Done: done} }), core.OK)
 		l.w.Run(3 * core.Second)
 		report = l.report(l.w.Nodes[0], core.ProgressAsk{Since: report.Cursor})
 		if len(report.Streams) != 1 || report.Streams[0].Leads != (order[0] == 1) {

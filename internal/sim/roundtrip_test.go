@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // longRoundTrip is the round-trip time between distant nodes or clusters.
@@ -25,7 +25,7 @@ func TestFullQueueRefusesForwardedMessagesInOneRoundTrip(t *testing.T) {
 			appends = append(appends, core.Append{Stream: st.ID, Records: []core.Record{{Stamp: -1, Value: fmt.Append(nil, i)}},
 				To: appendFunc(func(_ core.Appended, err error) { kinds[i], left = core.KindOf(err), left-1 })})
 		}
-		w.Nodes[1].Ask(&shard.Ask{Appends: appends})
+		w.Nodes[1].Ask(&request.Append{Appends: appends})
 		if !w.Until(3*longRoundTrip, func() bool { return left == 0 }) {
 			t.Fatalf("%d of %d messages have no outcome after three round trips", left, sent)
 		}

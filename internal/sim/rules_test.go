@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // ruled gives a cluster with a queue whose messages live for ttl.
@@ -30,7 +30,7 @@ func TestMessagesLiveAsLongWhenAnotherClockLeads(t *testing.T) {
 			for _, r := range []core.Record{{}, {Expires: core.ExpiresIn(wall, 7_000)}, {NotBefore: wall + 8_500}} {
 				r.Stamp, r.Value = -1, []byte("m")
 				o := &outcome{}
-				w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: o, Records: []core.Record{r}}}})
+				w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: o, Records: []core.Record{r}}}})
 				w.Until(core.Second, func() bool { return len(o.got) > 0 })
 			}
 			w.Nodes[0].Kill("test")
@@ -66,7 +66,7 @@ func TestANewTTLIsForNewMessagesOnly(t *testing.T) {
 				set := core.QueueSettings{TTLMs: x.after, DeliveryLimit: -1}
 				alter := &core.Alteration{Queue: &set}
 				if !w.Until(5*core.Second, func() bool {
-					w.Nodes[1].Ask(&shard.Ask{Name: "q", Alter: alter, StreamDone: func(*core.Stream, error) {}})
+					w.Nodes[1].Ask(&request.Alter{Name: "q", Args: alter, Done: func(*core.Stream, error) {}})
 					w.Run(100 * core.Millisecond)
 					return w.Nodes[1].Streams["q"].Queue.TTLMs == x.after
 				}) {

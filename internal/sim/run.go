@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // Report is what one run came to.
@@ -35,7 +35,7 @@ func Run(seed uint64, trace io.Writer) *Report {
 			r.w.fired("witness")
 		}
 		if seed%olderEvery == 2 {
-			r.w.older, r.w.opt.RaiseAfter = 1+int(seed/olderEvery)%(core.ClusterVersion-1), core.Second
+			r.w.older, r.w.opt.RaiseAfter = core.OldestVersion, core.Second
 		}
 		r.play(faultTime)
 		r.raised()
@@ -292,7 +292,7 @@ func (r *runner) define(s *subject) bool {
 	}
 	done := false
 	var err error
-	r.w.Nodes[0].Ask(&shard.Ask{Define: &d, StreamDone: func(st *core.Stream, e error) {
+	r.w.Nodes[0].Ask(&request.Define{Args: &d, Done: func(st *core.Stream, e error) {
 		done, err = true, e
 		if e == nil {
 			s.id = st.ID
@@ -310,7 +310,7 @@ func (r *runner) probe(s *subject, value string) {
 	p := &producer{s: s, n: r.w.Nodes[1], run: r.w.Nodes[1].run, open: map[uint64]string{}}
 	p.open[1] = value
 	s.sent[value] = true
-	p.n.Ask(&shard.Ask{Appends: []core.Append{{Stream: s.id, Token: 1, To: p,
+	p.n.Ask(&request.Append{Appends: []core.Append{{Stream: s.id, Token: 1, To: p,
 		Records: []core.Record{{Stamp: -1, Value: []byte(value)}}}}})
 	if !r.w.Until(10*core.Second, func() bool { return len(p.open) == 0 }) || !s.acked[value] {
 		s.broken(Stuck, "it does not serve again")

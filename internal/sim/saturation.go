@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // The load and the bounds of the saturation check.
@@ -85,7 +85,7 @@ func (s *saturation) produce(overhead int) {
 	if s.stop {
 		return
 	}
-	s.w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: s.subjects[s.sent%len(s.subjects)].id, To: s,
+	s.w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: s.subjects[s.sent%len(s.subjects)].id, To: s,
 		Records: []core.Record{{Stamp: -1, Value: make([]byte, s.size)}}}}})
 	s.sent++
 	pause := core.Time(s.size+recordFraming) * core.Second / core.Time(s.bandwidth*loadPercent/100-overhead)

@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestBatchesBehindRefusedBatchAreNotOutOfOrder pipelines an idempotent producer's batches to a stream that accepts
@@ -33,7 +33,7 @@ func TestBatchesBehindRefusedBatchAreNotOutOfOrder(t *testing.T) {
 				batch := b.Finish()
 				record.SetProducer(batch, 7, 0, sequence, false)
 				var o outcome
-				leader.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Batch: batch, Ack: core.AckCommit, Here: true,
+				leader.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Batch: batch, Ack: core.AckCommit, Here: true,
 					WaitMax: core.Second, To: &o}}})
 				if !w.Until(5*core.Second, func() bool { return len(o.errs) == 1 }) {
 					t.Fatalf("no answer for sequence %d", sequence)

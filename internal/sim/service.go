@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // The service that the liveness check demands. These rules restate docs/MODES.md, and do not use
@@ -77,8 +77,8 @@ func (n *Node) lastIndex(s *subject) core.Index {
 
 // survey returns the state of the node's replica of a stream, or the zero value if it has none.
 func (n *Node) survey(s *subject) (about core.Survey) {
-	n.ask(&shard.Ask{Survey: &core.SurveyAsk{Stream: s.id, Here: true, Unsettled: 1},
-		SurveyDone: func(x core.Survey, _ error) { about = x }})
+	n.ask(&request.Survey{Args: &core.SurveyAsk{Stream: s.id, Here: true, Unsettled: 1},
+		Done: func(x core.Survey, _ error) { about = x }})
 	return about
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -70,8 +70,8 @@ func (r *runner) changeSettings(n *Node, s *subject) {
 	case tunedRetained:
 		a.Keep = &core.Keep{MsMax: 1000 * rng.Int64N(2)}
 	}
-	n.Ask(&shard.Ask{Appends: []core.Append{{Stream: s.id, To: &outcome{}, Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
-	n.Ask(&shard.Ask{Name: s.name, Alter: a, StreamDone: func(_ *core.Stream, err error) {
+	n.Ask(&request.Append{Appends: []core.Append{{Stream: s.id, To: &outcome{}, Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
+	n.Ask(&request.Alter{Name: s.name, Args: a, Done: func(_ *core.Stream, err error) {
 		if err == nil {
 			r.w.fired("settings changed")
 		}
@@ -148,13 +148,13 @@ func (r *runner) checkFlush() {
 func (r *runner) checkLengthLimit() {
 	for _, n := range r.w.Nodes {
 		r.w.Until(longestProbation, func() bool { return !n.info(n.ID).Health.Demoted })
-		n.Ask(&shard.Ask{Name: tunedQueue, Move: []core.NodeID{n.ID, n.ID%3 + 1, (n.ID+1)%3 + 1}, Done: func(error) {}})
+		n.Ask(&request.Move{Name: tunedQueue, To: []core.NodeID{n.ID, n.ID%3 + 1, (n.ID+1)%3 + 1}, Done: func(error) {}})
 		if !r.w.Until(core.Minute, func() bool { return n.Streams[tunedQueue].Leader == n.ID }) {
 			r.fail(Stuck, "node %d does not become the leader of %s", n.ID, tunedQueue)
 		}
 		r.awaitInSync(tunedQueue)
 		s, ready := r.appendTo(tunedQueue, 10), int64(-1)
-		n.Ask(&shard.Ask{Inspect: &core.InspectAsk{Stream: s.ID}, InspectDone: func(info core.QueueInfo, _ error) { ready = info.Ready }})
+		n.Ask(&request.Inspect{Args: &core.InspectAsk{Stream: s.ID}, Done: func(info core.QueueInfo, _ error) { ready = info.Ready }})
 		r.w.Run(core.Second)
 		if limit := s.Queue.LengthMax; limit > 0 && ready != limit {
 			r.fail(Differs, "node %d keeps %d messages with a limit of %d", n.ID, ready, limit)
@@ -202,7 +202,7 @@ func (r *runner) checkMinInSync() {
 func changePolicy(n *Node, name string, p core.Policy) error {
 	var result error = core.Fail("alter", core.Unknown, "no response")
 	done := false
-	n.Ask(&shard.Ask{Name: name, Alter: &core.Alteration{Policy: &p}, StreamDone: func(_ *core.Stream, err error) { result, done = err, true }})
+	n.Ask(&request.Alter{Name: name, Args: &core.Alteration{Policy: &p}, Done: func(_ *core.Stream, err error) { result, done = err, true }})
 	n.w.Until(10*core.Second, func() bool { return done })
 	return result
 }

@@ -57,7 +57,7 @@ func (n *Node) laneOf(by core.Flush, s core.StreamID) *lane {
 // push queues an event for the shard that must process it.
 func (n *Node) push(e shard.Event) {
 	if e.Ask != nil && n.w.observer != nil {
-		e.Ask = n.w.observer.asked(*e.Ask)
+		e.Ask = n.w.observer.asked(e.Ask)
 	}
 	if len(n.loops) == 0 {
 		n.in = append(n.in, e)

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // SIM_SHARDS=all gives the nodes of every test data shards. SIM_SHARDS=audit also checks each of their steps.
@@ -58,7 +59,7 @@ func eachShardCount(t *testing.T, test func(*partitions)) {
 // write appends a batch of a little more than 1,000 bytes.
 func (p *partitions) write(stream int) {
 	var o outcome
-	p.n.Ask(&shard.Ask{Appends: []core.Append{{Stream: p.streams[stream].ID, To: &o,
+	p.n.Ask(&request.Append{Appends: []core.Append{{Stream: p.streams[stream].ID, To: &o,
 		Records: []core.Record{{Stamp: -1, Value: make([]byte, 1000)}}}}})
 	if !p.w.Until(core.Second, func() bool { return len(o.got) == 1 }) || o.errs[0] != nil {
 		p.t.Fatalf("append failed: %v", o.errs)
@@ -72,7 +73,7 @@ func (p *partitions) read(r core.Read) (answer func(wait core.Time) string) {
 		r.Parts = append(r.Parts, core.ReadPart{Stream: st.ID, BytesMax: p.partBytesMax})
 	}
 	got := ""
-	p.n.Ask(&shard.Ask{Read: &r, ReadDone: func(answers []core.ReadAnswer) {
+	p.n.Ask(&request.Read{Args: &r, Done: func(answers []core.ReadAnswer) {
 		for _, a := range answers {
 			if a.Err != nil {
 				got += "!"
@@ -152,7 +153,7 @@ func TestReadOfSeveralStreamsReportsADeletedOne(t *testing.T) {
 	eachShardCount(t, func(p *partitions) {
 		answer := p.read(core.Read{BytesMin: 1, Wait: core.Minute})
 		p.expect(answer(moment), "")
-		p.n.Ask(&shard.Ask{Name: "s4", Remove: true, Done: func(error) {}})
+		p.n.Ask(&request.Remove{Name: "s4", Done: func(error) {}})
 		p.expect(answer(moment), "0000!000")
 	})
 }
@@ -166,7 +167,7 @@ func TestFingerprintCoversTheNodeButNotTheShardItself(t *testing.T) {
 		owner := p.n.sh.Router().Of(id)
 		own, other := p.n.sh.Data(owner), p.n.sh.Data(owner%len(p.n.loops)+1)
 		ownBefore, otherBefore := fingerprintAround(own), fingerprintAround(other)
-		ask := &shard.Ask{Appends: []core.Append{{Stream: id, Records: []core.Record{{Stamp: -1}}}}}
+		ask := &request.Append{Appends: []core.Append{{Stream: id, Records: []core.Record{{Stamp: -1}}}}}
 		own.Step(p.n.machineNow(), []shard.Event{{Kind: shard.Asked, Ask: ask}}, new(shard.Turn))
 		if fingerprintAround(own) != ownBefore || fingerprintAround(other) == otherBefore {
 			p.t.Error("an append must change only the fingerprints around other shards")

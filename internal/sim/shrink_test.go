@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestAGroupServesThoughMostOfItsCopiesLeave at once: they vote until the group has let them go.
@@ -26,9 +26,9 @@ func TestAGroupServesThoughMostOfItsCopiesLeave(t *testing.T) {
 				t.Fatal(err)
 			}
 			if c.alter != nil {
-				w.Nodes[5].Ask(&shard.Ask{Name: "s", Alter: c.alter, StreamDone: func(*core.Stream, error) {}})
+				w.Nodes[5].Ask(&request.Alter{Name: "s", Args: c.alter, Done: func(*core.Stream, error) {}})
 			} else {
-				w.Nodes[5].Ask(&shard.Ask{Name: "s", Move: c.to, Done: func(error) {}})
+				w.Nodes[5].Ask(&request.Move{Name: "s", To: c.to, Done: func(error) {}})
 			}
 			want := max(len(c.to), 1)
 			there := func() bool {
@@ -82,9 +82,9 @@ func TestShrinkingGroupRemovesTheVoterThatIsDownFirst(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			n.Ask(&shard.Ask{Name: "s", Move: []core.NodeID{1}, Done: succeeds})
+			n.Ask(&request.Move{Name: "s", To: []core.NodeID{1}, Done: succeeds})
 			w.Run(3 * core.Second)
-			n.Ask(&shard.Ask{Operate: &core.Operation{Drain: &core.Draining{Node: down}}, Done: succeeds})
+			n.Ask(&request.Operate{Args: &core.Operation{Drain: &core.Draining{Node: down}}, Done: succeeds})
 			w.Run(20 * core.Second)
 			if err := serves(w, n, st, 5*core.Second); err != nil {
 				t.Errorf("the stream is unavailable: %v", err)
@@ -100,7 +100,7 @@ func TestDrainedNodeKeepsItsVoteDuringMaintenance(t *testing.T) {
 	w := start(t, 1, 3)
 	n := w.Nodes[1]
 	define(t, w, n, core.Definition{Name: "s", Policy: core.Majority(3)})
-	n.Ask(&shard.Ask{Operate: &core.Operation{Drain: &core.Draining{Node: 3}}, Done: func(error) {}})
+	n.Ask(&request.Operate{Args: &core.Operation{Drain: &core.Draining{Node: 3}}, Done: func(error) {}})
 	w.Run(5 * core.Second)
 	w.Nodes[2].Kill("maintenance")
 	w.Run(30 * core.Second)

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // siteConsumer consumes from one queue on one node. It settles a message only after the next queue has confirmed it.
@@ -32,7 +33,7 @@ func (h *host) attach(s *core.Stream) {
 		return
 	}
 	c := &siteConsumer{h, s, core.ConsumerID(h.x.load.next())}
-	h.ask(&shard.Ask{Attach: &core.Attach{Stream: s.ID, Consumer: c.id, Messages: 20, Renew: true}, Holder: c,
+	h.ask(&request.Attach{Args: &core.Attach{Stream: s.ID, Consumer: c.id, Messages: 20, Renew: true}, Holder: c,
 		Done: func(err error) {
 			if err != nil {
 				c.Ended(c.id, err)
@@ -72,7 +73,7 @@ func (c *siteConsumer) handle(offset core.Offset, w *write) {
 		}
 		w.message.excused = w.message.excused || w.topic.deleted
 		verdict := core.Verdict{From: offset, To: offset, Outcome: outcome}
-		c.ask(&shard.Ask{Settles: []core.Settle{{Stream: c.stream.ID, Consumer: c.id, Verdicts: []core.Verdict{verdict}}}})
+		c.ask(&request.Settle{Settles: []core.Settle{{Stream: c.stream.ID, Consumer: c.id, Verdicts: []core.Verdict{verdict}}}})
 	}
 	switch {
 	case slices.Contains(x.load.heldQueues, name):
@@ -103,7 +104,7 @@ func (h *host) deadLetter(f core.Forward) {
 	w := h.x.load.writes[string(f.Record.Value)]
 	h.post(func() {
 		h.produce(deadQueue, &write{message: w.message}, func(err error) {
-			h.ask(&shard.Ask{ForwardDone: &shard.ForwardDone{Stream: f.Stream.ID, Epoch: f.Stream.Epoch, Offset: f.Offset, Err: err}})
+			h.ask(&request.Forwarded{Args: &shard.ForwardDone{Stream: f.Stream.ID, Epoch: f.Stream.Epoch, Offset: f.Offset, Err: err}})
 		})
 	})
 }

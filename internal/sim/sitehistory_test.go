@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 	"trine/internal/standby"
 )
@@ -66,7 +66,7 @@ func (r *restoreStory) send(s *site, name string, count int) {
 		r.require("a confirmation", func() bool {
 			h, value := r.synced(s), fmt.Sprint(name, " ", r.load.next())
 			err := r.await(func(done func(error)) {
-				h.ask(&shard.Ask{Appends: []core.Append{{Stream: h.n.Streams[name].ID, WaitMax: 2 * core.Second,
+				h.ask(&request.Append{Appends: []core.Append{{Stream: h.n.Streams[name].ID, WaitMax: 2 * core.Second,
 					Records: []core.Record{{Stamp: -1, Value: []byte(value)}},
 					To:      appendFunc(func(_ core.Appended, err error) { done(err) })}}})
 			})
@@ -83,7 +83,7 @@ func (r *restoreStory) read(h *host, id core.StreamID, from core.Offset) (values
 	r.require("a read", func() (atEnd bool) {
 		r.await(func(done func(error)) {
 			read := core.Read{Parts: []core.ReadPart{{Stream: id, From: from, BytesMax: 1 << 20}}}
-			h.ask(&shard.Ask{Read: &read, ReadDone: func(answers []core.ReadAnswer) {
+			h.ask(&request.Read{Args: &read, Done: func(answers []core.ReadAnswer) {
 				for _, b := range answers[0].Batches {
 					header, _ := record.Parse(b)
 					from = header.Next()
@@ -408,7 +408,7 @@ func TestProducerContinuesAfterAPromotionLosesItsBatches(t *testing.T) {
 		batch, h := b.Finish(), r.synced(s)
 		record.SetProducer(batch, producer, 0, sequence, false)
 		err := r.await(func(done func(error)) {
-			h.ask(&shard.Ask{Appends: []core.Append{{Stream: h.n.Streams[logPrefix+"orders"].ID, Batch: batch, Here: true,
+			h.ask(&request.Append{Appends: []core.Append{{Stream: h.n.Streams[logPrefix+"orders"].ID, Batch: batch, Here: true,
 				WaitMax: core.Second, To: appendFunc(func(_ core.Appended, err error) { done(err) })}}})
 		})
 		if core.KindOf(err) != want {

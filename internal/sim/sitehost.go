@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/standby"
 )
 
@@ -60,7 +61,7 @@ func (h *host) drain() {
 
 func (h *host) after(d core.Time, f func()) { h.x.After(d, func() { h.post(f) }) }
 
-func (h *host) ask(a *shard.Ask) {
+func (h *host) ask(a request.Request) {
 	if h.alive() {
 		h.n.Ask(a)
 	}
@@ -73,7 +74,7 @@ func (h *host) posted(done func(error)) func(error) {
 
 func (h *host) putting(changes []core.Change) func(done func(error)) {
 	return func(done func(error)) {
-		h.ask(&shard.Ask{Put: changes, PutDone: func(_ core.Revision, err error) { h.posted(done)(err) }})
+		h.ask(&request.Put{Changes: changes, Done: func(_ core.Revision, err error) { h.posted(done)(err) }})
 	}
 }
 
@@ -82,7 +83,7 @@ func (h *host) isStream(name string, id core.StreamID) bool {
 	return s != nil && s.ID == id
 }
 
-func (h *host) sync(done func(error)) { h.ask(&shard.Ask{Sync: true, Done: h.posted(done)}) }
+func (h *host) sync(done func(error)) { h.ask(&request.Sync{Done: h.posted(done)}) }
 
 // appendFunc adapts a function to core.Appender.
 type appendFunc func(core.Appended, error)
@@ -210,28 +211,28 @@ func (e siteEnv) Append(appends []core.Append, done func(error)) {
 				}
 			})
 		}
-		e.ask(&shard.Ask{Appends: appends})
+		e.ask(&request.Append{Appends: appends})
 	}), done)
 }
 
 func (e siteEnv) Trim(t core.Trim, done func(error)) {
 	e.write("Trim", func(done func(error)) {
-		e.ask(&shard.Ask{Trim: &t, TrimDone: func(_ core.Offset, err error) { e.posted(done)(err) }})
+		e.ask(&request.Trim{Args: &t, Done: func(_ core.Offset, err error) { e.posted(done)(err) }})
 	}, done)
 }
 
 func (e siteEnv) Adopt(a core.Adoption, done func(error)) {
-	e.write("Adopt", func(done func(error)) { e.ask(&shard.Ask{Adopt: &a, Done: e.posted(done)}) }, done)
+	e.write("Adopt", func(done func(error)) { e.ask(&request.Adopt{Args: &a, Done: e.posted(done)}) }, done)
 }
 
 func (e siteEnv) Track(r core.TrackRequest, done func(error)) {
 	e.write("Track", func(done func(error)) {
-		e.ask(&shard.Ask{Track: &r, TrackDone: func(_ core.Tracking, err error) { e.posted(done)(err) }})
+		e.ask(&request.Track{Args: &r, Done: func(_ core.Tracking, err error) { e.posted(done)(err) }})
 	}, done)
 }
 
 func (e siteEnv) Read(r core.Read, done func([]core.ReadAnswer)) {
-	e.ask(&shard.Ask{Read: &r, ReadDone: func(answers []core.ReadAnswer) {
+	e.ask(&request.Read{Args: &r, Done: func(answers []core.ReadAnswer) {
 		e.x.plant.read(e.host, &r, answers)
 		for i, part := range r.Parts {
 			if slices.ContainsFunc(e.x.wan.stalled, func(name string) bool { return e.isStream(name, part.Stream) }) {
@@ -244,7 +245,7 @@ func (e siteEnv) Read(r core.Read, done func([]core.ReadAnswer)) {
 
 func (e siteEnv) Find(f core.Find, done func(core.Found, error)) {
 	e.intercept("Find")
-	e.ask(&shard.Ask{Find: &f, FindDone: func(found core.Found, err error) { e.post(func() { done(found, err) }) }})
+	e.ask(&request.Find{Args: &f, Done: func(found core.Found, err error) { e.post(func() { done(found, err) }) }})
 }
 
 func (e siteEnv) Progress(a core.ProgressAsk, done func(core.ProgressReport, error)) {
@@ -254,7 +255,7 @@ func (e siteEnv) Progress(a core.ProgressAsk, done func(core.ProgressReport, err
 	if e.x.forgetful {
 		a.Retain = 0
 	}
-	e.ask(&shard.Ask{Progress: &a, ProgressDone: func(r core.ProgressReport) {
+	e.ask(&request.Progress{Args: &a, Done: func(r core.ProgressReport) {
 		e.x.plant.progress(e.host, &r)
 		e.post(func() { done(r, nil) })
 	}})

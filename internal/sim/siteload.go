@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/standby"
 )
 
@@ -260,7 +260,7 @@ func (h *host) produce(name string, w *write, done func(error)) {
 			h.posted(done)(err)
 		}
 	})
-	entry.ask(&shard.Ask{Appends: []core.Append{a}})
+	entry.ask(&request.Append{Appends: []core.Append{a}})
 }
 
 func (l *siteLoad) confirm(w *write, sent core.Time, offset core.Offset) {
@@ -296,7 +296,7 @@ func (h *host) trim() {
 	if stream, t := h.topic(trimmedLog); t != nil && t.endTerms[h.s] == h.s.ledTerm {
 		before := max(t.ends[h.s]-core.Offset(h.x.rng.IntN(8)), 0)
 		t.trimmed[h.s] = max(t.trimmed[h.s], before)
-		h.ask(&shard.Ask{Trim: &core.Trim{Stream: stream.ID, Before: before}, TrimDone: func(core.Offset, error) {}})
+		h.ask(&request.Trim{Args: &core.Trim{Stream: stream.ID, Before: before}, Done: func(core.Offset, error) {}})
 	}
 }
 
@@ -346,7 +346,7 @@ func (l *siteLoad) endTransaction(txn *siteTxn, name string, marker record.Marke
 			return
 		}
 		stream, t := h.topic(name)
-		h.ask(&shard.Ask{Appends: []core.Append{{Stream: stream.ID, WaitMax: 400 * core.Millisecond,
+		h.ask(&request.Append{Appends: []core.Append{{Stream: stream.ID, WaitMax: 400 * core.Millisecond,
 			Batch: record.NewMarker(marker, txn.producer, 1, 0, h.n.now().Wall),
 			To: appendFunc(func(a core.Appended, err error) {
 				if err != nil {

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/standby"
 )
 
@@ -117,7 +118,7 @@ func (l *siteLoss) resumeWhenSafe(h *host) {
 			l.resumeWhenSafe(h)
 			return
 		}
-		h.ask(&shard.Ask{Resume: true})
+		h.ask(&request.Resume{})
 	})
 }
 
@@ -144,7 +145,7 @@ func (l *siteLoss) forward(h *host, f core.Forward) {
 	h.post(func() {
 		h.produce(w.key, &write{}, func(err error) {
 			w.settled = w.settled || err == nil
-			h.ask(&shard.Ask{ForwardDone: &shard.ForwardDone{Stream: f.Stream.ID, Epoch: f.Stream.Epoch, Offset: f.Offset, Err: err}})
+			h.ask(&request.Forwarded{Args: &shard.ForwardDone{Stream: f.Stream.ID, Epoch: f.Stream.Epoch, Offset: f.Offset, Err: err}})
 		})
 	})
 }
@@ -215,7 +216,7 @@ func (l *siteLoss) continueTransaction(h *host, producer int64, records int) {
 }
 
 func (h *host) mark(producer int64, marker record.Marker, done func(error)) {
-	h.ask(&shard.Ask{Appends: []core.Append{{Stream: h.n.Streams[transactionLog].ID, WaitMax: core.Second,
+	h.ask(&request.Append{Appends: []core.Append{{Stream: h.n.Streams[transactionLog].ID, WaitMax: core.Second,
 		Batch: record.NewMarker(marker, producer, 1, 0, h.n.now().Wall),
 		To:    appendFunc(func(_ core.Appended, err error) { done(err) })}}})
 }

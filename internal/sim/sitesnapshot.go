@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/standby"
 )
 
@@ -110,7 +110,7 @@ func (r *snapshot) read(name string, want func(string) (bool, bool), done func(o
 		return
 	}
 	leader := site.host(site.w.Nodes[stream.Leader-1])
-	leader.ask(&shard.Ask{Progress: &core.ProgressAsk{}, ProgressDone: func(report core.ProgressReport) {
+	leader.ask(&request.Progress{Args: &core.ProgressAsk{}, Done: func(report core.ProgressReport) {
 		i := slices.IndexFunc(report.Streams, func(p core.Progress) bool { return p.Stream == stream.ID })
 		if i < 0 || !report.Streams[i].Leads || report.Streams[i].Epoch < site.epochs[stream.ID] {
 			done(false)
@@ -131,7 +131,7 @@ func (r *snapshot) read(name string, want func(string) (bool, bool), done func(o
 
 func (s *streamSnapshot) readRecords(leader *host, from core.Offset, done func(ok bool)) {
 	part := core.ReadPart{Stream: s.Stream, From: from, BytesMax: 1 << 20, IfEpoch: s.Epoch}
-	leader.ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{part}, Here: true}, ReadDone: func(answers []core.ReadAnswer) {
+	leader.ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{part}, Here: true}, Done: func(answers []core.ReadAnswer) {
 		a, next := answers[0], from
 		for _, b := range a.Batches {
 			h, _ := record.Parse(b)

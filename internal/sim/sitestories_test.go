@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 	"trine/internal/standby"
 )
@@ -251,7 +251,7 @@ func TestRejoinRestoresWhatOnlyTheFormerPrimaryTrimmed(t *testing.T) {
 		x.wan.cut(forever)
 		stream, trimmed := h.topic(trimmedLog)
 		trimmed.trimmed[primary] = trimmed.ends[primary]
-		h.ask(&shard.Ask{Trim: &core.Trim{Stream: stream.ID, Before: -1}, TrimDone: func(core.Offset, error) {}})
+		h.ask(&request.Trim{Args: &core.Trim{Stream: stream.ID, Before: -1}, Done: func(core.Offset, error) {}})
 		follower.takeOver()
 		x.wan.cut(0)
 		if x.settle() {

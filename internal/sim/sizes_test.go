@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -31,7 +31,7 @@ func appendAll(t *testing.T, w *World, n *Node, appends ...core.Append) []error 
 	for i := range appends {
 		appends[i].To = &outcomes[i]
 	}
-	n.Ask(&shard.Ask{Appends: appends})
+	n.Ask(&request.Append{Appends: appends})
 	for i := range outcomes {
 		if !w.Until(20*core.Second, func() bool { return len(outcomes[i].errs) > 0 }) {
 			t.Fatalf("append %d was not answered", i)
@@ -60,8 +60,8 @@ func TestOversizeWritesAreRefusedWithoutAffectingOthers(t *testing.T) {
 	}
 	var results []error
 	for _, value := range [][]byte{huge, {1}} {
-		w.Nodes[1].Ask(&shard.Ask{Put: []core.Change{{Key: "document", Value: value}},
-			PutDone: func(_ core.Revision, err error) { results = append(results, err) }})
+		w.Nodes[1].Ask(&request.Put{Changes: []core.Change{{Key: "document", Value: value}},
+			Done: func(_ core.Revision, err error) { results = append(results, err) }})
 	}
 	if !w.Until(5*core.Second, func() bool { return len(results) == 2 }) || core.KindOf(results[0]) != core.TooLarge || results[1] != nil {
 		t.Errorf("metadata updates: %v", results)
@@ -80,14 +80,14 @@ func TestLargeDeliveriesAndReadsFitIntoMessagesBetweenNodes(t *testing.T) {
 	}
 	appendAll(t, w, w.Nodes[0], appends...)
 	c := &consumer{w: w, got: map[string]int{}}
-	w.Nodes[1].Ask(&shard.Ask{Attach: &core.Attach{Stream: queue.ID, Consumer: 1, Messages: count, Bytes: 1 << 30},
+	w.Nodes[1].Ask(&request.Attach{Args: &core.Attach{Stream: queue.ID, Consumer: 1, Messages: count, Bytes: 1 << 30},
 		Holder: c, Done: func(error) {}})
 	if !w.Until(10*core.Second, func() bool { return len(c.hold) == count }) {
 		t.Errorf("the consumer received %d of %d messages", len(c.hold), count)
 	}
 	var answers []core.ReadAnswer
-	w.Nodes[1].Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: queue.ID, BytesMax: 1 << 30}}},
-		ReadDone: func(a []core.ReadAnswer) { answers = a }})
+	w.Nodes[1].Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: queue.ID, BytesMax: 1 << 30}}},
+		Done: func(a []core.ReadAnswer) { answers = a }})
 	if !w.Until(10*core.Second, func() bool { return answers != nil }) || answers[0].Err != nil || len(answers[0].Batches) == 0 {
 		t.Errorf("the read returned %d answers, or no batch", len(answers))
 	}
@@ -146,8 +146,8 @@ func TestCorruptReplicaIsRepairedFromAnEntryThatIsSlowToSend(t *testing.T) {
 	}
 	readable := func() bool {
 		var answers []core.ReadAnswer
-		follower.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1}}, Copy: true, Here: true},
-			ReadDone: func(a []core.ReadAnswer) { answers = a }})
+		follower.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1}}, Copy: true, Here: true},
+			Done: func(a []core.ReadAnswer) { answers = a }})
 		return w.Until(10*core.Second, func() bool { return answers != nil }) && len(answers[0].Batches) == 1
 	}
 	if readable() {

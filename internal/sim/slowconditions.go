@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // The slow-node check is a scale model: its load, volumes, links and cores are all smaller than real ones.
@@ -253,7 +253,7 @@ func (c *pacedWriter) write() {
 	c.seq++
 	token, value := uint64(c.seq), fmt.Sprintf("%d.%d.%06d", c.n.ID, c.run, c.seq)
 	c.open[token], c.sentAt[token], c.s.sent[value] = value, c.s.w.now, true
-	c.n.Ask(&shard.Ask{Appends: []core.Append{{Stream: c.s.id, Token: token, To: c, Ack: c.ack,
+	c.n.Ask(&request.Append{Appends: []core.Append{{Stream: c.s.id, Token: token, To: c, Ack: c.ack,
 		Records: []core.Record{{Stamp: -1, Key: make([]byte, slowRecordBytes), Value: []byte(value)}}}}})
 }
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // slowRestart is a scenario in which node 3 restarts and catches up with node 1 over a slow link.
@@ -54,7 +54,7 @@ func (s slowRestart) run(t *testing.T) {
 	var results outcome
 	written := 0
 	write := func() {
-		w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: streams[written%len(streams)].ID, To: &results,
+		w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: streams[written%len(streams)].ID, To: &results,
 			Records: []core.Record{{Stamp: -1, Value: make([]byte, slowRecord)}}}}})
 		written++
 	}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 func TestSoleReplicaAcceptsWritesWhileIsolatedAndKeepsThem(t *testing.T) {
@@ -17,7 +17,7 @@ func TestSoleReplicaAcceptsWritesWhileIsolatedAndKeepsThem(t *testing.T) {
 	send := func(when string, ack core.Ack, want core.Offset) {
 		t.Helper()
 		last = sentAt{}
-		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Batch: batch(t, "x"), Here: true, Ack: ack,
+		n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Batch: batch(t, "x"), Here: true, Ack: ack,
 			WaitMax: 20 * core.Second, To: &last}}})
 		if !w.Until(core.Second, func() bool { return last.told }) || last.err != nil || last.base != want {
 			t.Fatalf("%s: got %+v, want offset %d", when, last, want)
@@ -60,8 +60,8 @@ func TestFailFastReadEndsWhenTheOnlyLeaderIsOutOfReach(t *testing.T) {
 		inject(w)
 		var fast, patient []core.ReadAnswer
 		parts := []core.ReadPart{{Stream: st.ID, BytesMax: 1}}
-		w.Nodes[0].Ask(&shard.Ask{Read: &core.Read{Parts: parts, FailFast: true}, ReadDone: func(a []core.ReadAnswer) { fast = a }})
-		w.Nodes[0].Ask(&shard.Ask{Read: &core.Read{Parts: parts}, ReadDone: func(a []core.ReadAnswer) { patient = a }})
+		w.Nodes[0].Ask(&request.Read{Args: &core.Read{Parts: parts, FailFast: true}, Done: func(a []core.ReadAnswer) { fast = a }})
+		w.Nodes[0].Ask(&request.Read{Args: &core.Read{Parts: parts}, Done: func(a []core.ReadAnswer) { patient = a }})
 		w.Run(2500 * core.Millisecond)
 		if len(fast) != 1 || fast[0].Err == nil || patient != nil {
 			t.Errorf("%s: got %+v with FailFast and %+v without, want an error and no answer yet", name, fast, patient)

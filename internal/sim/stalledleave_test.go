@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestReplicaOnStalledDiskIsNotLeftAlone checks that neither a move nor a drain drops the healthy replica of two.
@@ -19,7 +19,7 @@ func TestReplicaOnStalledDiskIsNotLeftAlone(t *testing.T) {
 	w.Nodes[1].StallDisk()
 	publish(w.Nodes[0], st, "x")
 	w.Run(3 * core.Second)
-	ask := func(a *shard.Ask) (err error) {
+	ask := func(a request.Request) (err error) {
 		done := false
 		a.Done = func(e error) { err, done = e, true }
 		w.Nodes[0].Ask(a)
@@ -28,16 +28,16 @@ func TestReplicaOnStalledDiskIsNotLeftAlone(t *testing.T) {
 		}
 		return err
 	}
-	if err := ask(&shard.Ask{Name: "p", Move: []core.NodeID{2}}); core.KindOf(err) != core.Refused {
+	if err := ask(&request.Move{Name: "p", To: []core.NodeID{2}}); core.KindOf(err) != core.Refused {
 		t.Errorf("move to the stalled node alone: %v", err)
 	}
 	for _, n := range []core.NodeID{3, 1} {
-		if err := ask(&shard.Ask{Operate: &core.Operation{Drain: &core.Draining{Node: n, Fewer: true}}}); err != nil {
+		if err := ask(&request.Operate{Args: &core.Operation{Drain: &core.Draining{Node: n, Fewer: true}}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var left core.Leaving
-	w.Nodes[0].Ask(&shard.Ask{Leaving: 1, LeavingDone: func(l core.Leaving, _ error) { left = l }})
+	w.Nodes[0].Ask(&request.Leaving{Node: 1, Done: func(l core.Leaving, _ error) { left = l }})
 	w.Run(5 * core.Second)
 	now := w.Nodes[0].Streams["s"]
 	if left.Held != 2 || now.To != nil || !slices.ContainsFunc(now.Members, func(m core.Member) bool { return m.Node == 1 }) {

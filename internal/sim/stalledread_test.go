@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 func TestRequestsThatWaitForAStalledDiskGoToTheNextLeader(t *testing.T) {
@@ -21,13 +21,13 @@ func TestRequestsThatWaitForAStalledDiskGoToTheNextLeader(t *testing.T) {
 		w.Nodes[0].StallDisk()
 		answers := 0
 		for _, n := range w.Nodes[:2] {
-			n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: s.id, BytesMax: 100}}}, ReadDone: func(as []core.ReadAnswer) {
+			n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: s.id, BytesMax: 100}}}, Done: func(as []core.ReadAnswer) {
 				if answers++; as[0].Err != nil || len(as[0].Batches) == 0 {
 					t.Errorf("%s: read on node %d: %+v", p.Mode(), n.ID, as[0])
 				}
 			}})
 			for _, kind := range []core.FindKind{core.FindStamp, core.FindLastest} {
-				n.Ask(&shard.Ask{Find: &core.Find{Stream: s.id, Kind: kind}, FindDone: func(_ core.Found, err error) {
+				n.Ask(&request.Find{Args: &core.Find{Stream: s.id, Kind: kind}, Done: func(_ core.Found, err error) {
 					// The stalled node's own client must retry.
 					if answers++; err != nil && (n.ID != 1 || core.KindOf(err) != core.NotLeader) {
 						t.Errorf("%s: search on node %d: %v", p.Mode(), n.ID, err)

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 func TestKindChangesUnderLoad(t *testing.T) {
@@ -32,7 +32,7 @@ func TestKindChangesUnderLoad(t *testing.T) {
 		pump = func() {
 			if sent < total {
 				sent++
-				w.Nodes[sent%3].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1, Value: []byte(fmt.Sprint(sent))}}, To: &o}}})
+				w.Nodes[sent%3].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1, Value: []byte(fmt.Sprint(sent))}}, To: &o}}})
 				w.After(core.Millisecond, pump)
 			}
 		}
@@ -41,7 +41,7 @@ func TestKindChangesUnderLoad(t *testing.T) {
 			k, i := k, i
 			w.After(core.Time(i+1)*core.Second, func() {
 				at := w.Now()
-				w.Nodes[i%3].Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &k}, StreamDone: func(s *core.Stream, err error) {
+				w.Nodes[i%3].Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: &k}, Done: func(s *core.Stream, err error) {
 					if err != nil {
 						t.Errorf("seed %d: alter to %s: %v", seed, k.Mode(), err)
 					}
@@ -112,7 +112,7 @@ func TestLeaderDiesUnderLoad(t *testing.T) {
 			pump = func() {
 				if sent < 2000 {
 					sent++
-					alive.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1, Value: []byte(fmt.Sprint(sent))}}, To: &o}}})
+					alive.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1, Value: []byte(fmt.Sprint(sent))}}, To: &o}}})
 					w.After(core.Millisecond, pump)
 				}
 			}

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 type outcome struct {
@@ -68,7 +68,7 @@ func define(t *testing.T, w *World, n *Node, d core.Definition) *core.Stream {
 	var st *core.Stream
 	var err error
 	done := false
-	n.Ask(&shard.Ask{Define: &d, StreamDone: func(s *core.Stream, e error) { st, err, done = s, e, true }})
+	n.Ask(&request.Define{Args: &d, Done: func(s *core.Stream, e error) { st, err, done = s, e, true }})
 	if !w.Until(5*core.Second, func() bool { return done }) || err != nil {
 		t.Fatalf("define %s: done %v, %v", d.Name, done, err)
 	}
@@ -97,15 +97,15 @@ func TestAppendsHoldOnEveryKind(t *testing.T) {
 		for _, n := range w.Nodes {
 			var o outcome
 			at := w.Now()
-			n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1, Value: []byte("x")}}, To: &o}}})
+			n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1, Value: []byte("x")}}, To: &o}}})
 			if !w.Until(5*core.Second, func() bool { return len(o.got) == 1 }) || o.errs[0] != nil {
 				t.Fatalf("%s: append at node %d: %v", name, n.ID, o.errs)
 			}
 			t.Logf("%s via node %d: base %d after %d us", name, n.ID, o.got[0].Base, (w.Now()-at)/core.Microsecond)
 		}
 		var as []core.ReadAnswer
-		w.Nodes[1].Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1 << 20}}, BytesMin: 1, BytesMax: 1 << 20, Wait: core.Second},
-			ReadDone: func(x []core.ReadAnswer) { as = x }})
+		w.Nodes[1].Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 1 << 20}}, BytesMin: 1, BytesMax: 1 << 20, Wait: core.Second},
+			Done: func(x []core.ReadAnswer) { as = x }})
 		if !w.Until(5*core.Second, func() bool { return as != nil }) || as[0].Err != nil || len(as[0].Batches) != 3 {
 			t.Fatalf("%s: read %+v", name, as)
 		}
@@ -134,7 +134,7 @@ func (c *consumer) Lent(ls []core.Lend) {
 			c.again++
 		}
 		if c.auto {
-			c.n.Ask(&shard.Ask{Settles: []core.Settle{{Stream: c.st, Consumer: c.id, Verdicts: []core.Verdict{{From: l.Offset, To: l.Offset, Outcome: core.Accept}}}}})
+			c.n.Ask(&request.Settle{Settles: []core.Settle{{Stream: c.st, Consumer: c.id, Verdicts: []core.Verdict{{From: l.Offset, To: l.Offset, Outcome: core.Accept}}}}})
 		} else {
 			c.hold = append(c.hold, l.Offset)
 		}
@@ -147,7 +147,7 @@ func attach(t *testing.T, w *World, n *Node, st *core.Stream, id core.ConsumerID
 	c := &consumer{w: w, n: n, st: st.ID, id: id, got: map[string]int{}, auto: auto}
 	var done bool
 	var err error
-	n.Ask(&shard.Ask{Attach: &core.Attach{Stream: st.ID, Consumer: id, Messages: window, Renew: true}, Holder: c, Done: func(e error) { done, err = true, e }})
+	n.Ask(&request.Attach{Args: &core.Attach{Stream: st.ID, Consumer: id, Messages: window, Renew: true}, Holder: c, Done: func(e error) { done, err = true, e }})
 	if !w.Until(5*core.Second, func() bool { return done }) || err != nil {
 		t.Fatalf("attach: %v %v", done, err)
 	}

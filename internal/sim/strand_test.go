@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestAChangeThatWouldDropTheLivingCopiesIsRefused while the one that stays is away: a mode, a number
@@ -43,9 +43,9 @@ func TestAChangeThatWouldDropTheLivingCopiesIsRefused(t *testing.T) {
 				done := false
 				told := func(e error) { err, done = e, true }
 				if c.move != nil {
-					w.Nodes[2].Ask(&shard.Ask{Name: "s", Move: c.move, Done: told})
+					w.Nodes[2].Ask(&request.Move{Name: "s", To: c.move, Done: told})
 				} else {
-					w.Nodes[2].Ask(&shard.Ask{Name: "s", Alter: &c.alter, StreamDone: func(_ *core.Stream, e error) { told(e) }})
+					w.Nodes[2].Ask(&request.Alter{Name: "s", Args: &c.alter, Done: func(_ *core.Stream, e error) { told(e) }})
 				}
 				if !w.Until(5*core.Second, func() bool { return done }) {
 					t.Fatal("no answer")

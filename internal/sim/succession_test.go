@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // findAt sends a Find to one node and waits for its result.
 func findAt(t *testing.T, w *World, n *Node, f core.Find) (found core.Found, err error) {
 	t.Helper()
 	done := false
-	n.Ask(&shard.Ask{Find: &f, FindDone: func(x core.Found, e error) { found, err, done = x, e, true }})
+	n.Ask(&request.Find{Args: &f, Done: func(x core.Found, e error) { found, err, done = x, e, true }})
 	if !w.Until(10*core.Second, func() bool { return done }) {
 		t.Fatalf("node %d did not answer %+v", n.ID, f)
 	}
@@ -82,8 +82,8 @@ func TestReplacedLeaderDoesNotReportItsOldEnd(t *testing.T) {
 			}
 		}
 		var read []core.ReadAnswer
-		old.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: 2, BytesMax: 1024}}, Here: true},
-			ReadDone: func(a []core.ReadAnswer) { read = a }})
+		old.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: 2, BytesMax: 1024}}, Here: true},
+			Done: func(a []core.ReadAnswer) { read = a }})
 		if !w.Until(10*core.Second, func() bool { return read != nil }) || read[0].Err == nil || core.KindOf(read[0].Err) == core.OutOfRange {
 			t.Errorf("%s: reading at the successor's end gives %+v, want a retriable error", policy.Mode(), read)
 		}
@@ -108,7 +108,7 @@ func TestSingleActiveConsumersKeepTheirOrderAfterAFailover(t *testing.T) {
 			if w.Run(core.Second); c.got["x"] != 1 {
 				t.Fatalf("consumers on nodes %v: consumer %d got %d messages in its turn", nodes, i+1, c.got["x"])
 			}
-			c.n.Ask(&shard.Ask{Detach: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: c.id}}})
+			c.n.Ask(&request.Detach{Args: &core.DetachAsk{Stream: st.ID, Consumer: core.Consumer{ID: c.id}}})
 			w.Run(core.Second)
 		}
 	}
@@ -123,7 +123,7 @@ func TestLaterSingleActiveConsumerStaysActiveAfterAFailover(t *testing.T) {
 		second := attach(t, w, w.Nodes[nodes[1]], st, 2, 10, true)
 		for _, credit := range []core.Credit{{Pause: true}, {Resume: true}} {
 			credit.Stream, credit.Consumer = st.ID, 1
-			first.n.Ask(&shard.Ask{Credit: &credit})
+			first.n.Ask(&request.Credit{Args: &credit})
 			w.Run(100 * core.Millisecond)
 		}
 		w.Nodes[0].Kill("failover")
@@ -159,7 +159,7 @@ func TestDeliveryToAPausedNodeIsNotRepeatedWithoutTheFlag(t *testing.T) {
 			t.Fatal(err)
 		}
 		other := watch(w, w.Nodes[4], st, 1, -1)
-		w.Nodes[0].Ask(&shard.Ask{Stop: true, Done: func(error) {}})
+		w.Nodes[0].Ask(&request.Stop{Done: func(error) {}})
 		awaitNewLeader(t, w, w.Nodes[4], "q", 1)
 		w.Run(resumeAt - w.Now())
 		redelivered := len(other.lends) > 0

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // Under load, the preferred successor often lacks the last entry, and cannot win. The other voters must not wait for it.
@@ -23,7 +23,7 @@ func TestVoterWithLongerLogDoesNotWaitForItsTurn(t *testing.T) {
 			w.Run(2 * core.Second)
 			w.SetLatency(1, 2, 10*core.Millisecond)
 			var o outcome
-			w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{{Stamp: -1}}}}})
+			w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o, Records: []core.Record{{Stamp: -1}}}}})
 			w.Run(5 * core.Millisecond)
 			w.Nodes[0].Kill("test")
 			killed := w.Now()

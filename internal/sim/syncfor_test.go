@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // shardedWorld returns a running cluster of three nodes that all have data shards.
@@ -31,7 +31,7 @@ func TestSyncForSeesEveryEarlierChangeAndKeepsItsOrder(t *testing.T) {
 	syncOn := func(n *Node) {
 		want, number := committed, asked[n.ID]
 		asked[n.ID]++
-		n.Ask(&shard.Ask{SyncFor: 7, Done: func(err error) {
+		n.Ask(&request.Sync{For: 7, Done: func(err error) {
 			if got, _ := strconv.Atoi(string(n.Docs["counter"].Value)); err != nil || got < want || answered[n.ID] != number {
 				t.Fatalf("node %d, call %d after %d answers: counter %d, want at least %d; error %v",
 					n.ID, number, answered[n.ID], got, want, err)
@@ -46,8 +46,8 @@ func TestSyncForSeesEveryEarlierChangeAndKeepsItsOrder(t *testing.T) {
 		}
 		for range 5 {
 			next := committed + 1
-			w.Nodes[isolated%3].Ask(&shard.Ask{Put: []core.Change{{Key: "counter", Value: []byte(strconv.Itoa(next))}},
-				PutDone: func(_ core.Revision, err error) {
+			w.Nodes[isolated%3].Ask(&request.Put{Changes: []core.Change{{Key: "counter", Value: []byte(strconv.Itoa(next))}},
+				Done: func(_ core.Revision, err error) {
 					if err != nil {
 						t.Fatal(err)
 					}
@@ -91,10 +91,10 @@ func TestSyncForNeedsNoControlStepsAndSharesRequests(t *testing.T) {
 				t.Fatal(err)
 			}
 			if answered++; answered < calls {
-				n.Ask(&shard.Ask{SyncFor: 7, Done: next})
+				n.Ask(&request.Sync{For: 7, Done: next})
 			}
 		}
-		n.Ask(&shard.Ask{SyncFor: 7, Done: next})
+		n.Ask(&request.Sync{For: 7, Done: next})
 		// Heartbeats take control steps too.
 		if !w.Until(core.Second, func() bool { return answered == calls }) || controlSteps()-before > calls/2 {
 			t.Errorf("node %d: %d consecutive calls took %d control steps", n.ID, answered, controlSteps()-before)
@@ -102,7 +102,7 @@ func TestSyncForNeedsNoControlStepsAndSharesRequests(t *testing.T) {
 
 		before = w.steps
 		for range calls {
-			n.Ask(&shard.Ask{SyncFor: 7, Done: next})
+			n.Ask(&request.Sync{For: 7, Done: next})
 		}
 		if !w.Until(core.Second, func() bool { return answered == 2*calls }) || w.steps-before > calls/4 {
 			t.Errorf("node %d: %d concurrent calls took %d steps", n.ID, answered-calls, w.steps-before)

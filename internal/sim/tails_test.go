@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -26,7 +26,7 @@ func TestManyTailsTogetherAreBounded(t *testing.T) {
 				return
 			}
 			sent++
-			w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, To: &o,
+			w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, To: &o,
 				Records: []core.Record{{Stamp: -1, Value: []byte("x")}}}}})
 			w.After(every, pump)
 		}

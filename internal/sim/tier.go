@@ -4,7 +4,7 @@ import (
 	"io"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // Events that runs with tiered storage count among their faults.
@@ -93,13 +93,13 @@ func (t *tierRun) tierFault() {
 		b.hangsTill = w.now + w.between(100*core.Millisecond, 2*core.Second)
 	case k < 8 && l.expires:
 		w.fired(historyTrimmed)
-		n.Ask(&shard.Ask{Trim: &core.Trim{Stream: l.id, Before: core.Offset(w.rng.Int64N(1 + int64(l.newest.Next)))},
-			TrimDone: func(core.Offset, error) {}})
+		n.Ask(&request.Trim{Args: &core.Trim{Stream: l.id, Before: core.Offset(w.rng.Int64N(1 + int64(l.newest.Next)))},
+			Done: func(core.Offset, error) {}})
 	case l.expires:
 		w.fired(tieringToggled)
 		keep := l.keep
 		keep.Tier = []core.Tiering{{}, {Discard: true}, keep.Tier, keep.Tier}[w.rng.IntN(4)]
-		n.Ask(&shard.Ask{Name: l.name, Alter: &core.Alteration{Keep: &keep}, StreamDone: func(*core.Stream, error) {}})
+		n.Ask(&request.Alter{Name: l.name, Args: &core.Alteration{Keep: &keep}, Done: func(*core.Stream, error) {}})
 	case l.unclean: // a follower falls behind, and then it is the only replica that runs
 		if leader := w.leaderOf(l.subject); leader != nil && leader != n && t.hurt == 0 {
 			t.strand(n)
@@ -158,7 +158,7 @@ func (t *tierRun) finish() {
 func (t *tierRun) change(ch core.Change) {
 	result := error(errTimeout)
 	for range 10 {
-		t.w.Nodes[0].Ask(&shard.Ask{Put: []core.Change{ch}, PutDone: func(_ core.Revision, err error) { result = err }})
+		t.w.Nodes[0].Ask(&request.Put{Changes: []core.Change{ch}, Done: func(_ core.Revision, err error) { result = err }})
 		if t.w.Until(core.Second, func() bool { return result == nil || core.KindOf(result) == core.NotExist }) {
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	fields "trine/internal/core/wire"
 )
 
@@ -159,7 +160,7 @@ func (a *tierAudit) replay(l *tieredLog, n *Node) {
 		if run := n.run; n.runs() && reading != run {
 			reading = run
 			read := &core.Read{Parts: []core.ReadPart{{Stream: l.id, From: from, BytesMax: 1 + a.w.rng.IntN(6<<10)}}, Copy: a.w.chance(70)}
-			n.Ask(&shard.Ask{Read: read, ReadDone: func(answers []core.ReadAnswer) {
+			n.Ask(&request.Read{Args: read, Done: func(answers []core.ReadAnswer) {
 				if reading = 0; l.unclean {
 					clear(l.batches)
 				}
@@ -177,8 +178,8 @@ func (a *tierAudit) replay(l *tieredLog, n *Node) {
 func (a *tierAudit) readAll(l *tieredLog, n *Node) {
 	for from := core.Offset(0); len(l.faulty) == 0; {
 		var answer *core.ReadAnswer
-		n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: l.id, From: from, BytesMax: 1 << 20}}, Copy: true},
-			ReadDone: func(answers []core.ReadAnswer) { answer = &answers[0] }})
+		n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: l.id, From: from, BytesMax: 1 << 20}}, Copy: true},
+			Done: func(answers []core.ReadAnswer) { answer = &answers[0] }})
 		if !a.w.Until(20*core.Second, func() bool { return answer != nil }) {
 			l.broken(Silent, "node %d does not answer a read at %d", n.ID, from)
 			return

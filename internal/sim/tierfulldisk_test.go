@@ -5,7 +5,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // limitDisk sets a node's free space to what its files leave of a capacity.
@@ -87,7 +87,7 @@ func TestTransactionThatHasFilledTheDisksCanEnd(t *testing.T) {
 	eachModeOnSmallDisks(t, func(s smallDisks) {
 		write := func(data []byte) {
 			var o outcome
-			s.leader().Ask(&shard.Ask{Appends: []core.Append{{Stream: s.id, Batch: data, Here: true, To: &o,
+			s.leader().Ask(&request.Append{Appends: []core.Append{{Stream: s.id, Batch: data, Here: true, To: &o,
 				Txn: &core.TxnAppend{Begin: true, Marker: -1}}}})
 			if s.await("a batch", func() bool { return len(o.errs) > 0 }); o.errs[0] != nil {
 				s.Fatal(o.errs[0])

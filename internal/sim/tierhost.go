@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/service/tier"
 )
 
@@ -42,12 +43,15 @@ func (n *Node) startTier() {
 }
 
 // askTier passes reads and lookups through the node's tier service, as a real node does, and reports whether it did.
-func (n *Node) askTier(a *shard.Ask) bool {
-	switch {
-	case n.tier != nil && a.Read != nil:
-		n.tier.Read(*a.Read, a.ReadDone)
-	case n.tier != nil && a.Find != nil:
-		n.tier.Find(*a.Find, a.FindDone)
+func (n *Node) askTier(a request.Request) bool {
+	if n.tier == nil {
+		return false
+	}
+	switch a := a.(type) {
+	case *request.Read:
+		n.tier.Read(*a.Args, a.Done)
+	case *request.Find:
+		n.tier.Find(*a.Args, a.Done)
 	default:
 		return false
 	}
@@ -56,7 +60,7 @@ func (n *Node) askTier(a *shard.Ask) bool {
 
 func (h tierHost) alive() bool { return h.n.up && h.n.run == h.run }
 
-func (h tierHost) ask(a *shard.Ask) {
+func (h tierHost) ask(a request.Request) {
 	if h.alive() {
 		h.n.push(shard.Event{Kind: shard.Asked, Ask: a})
 	}
@@ -94,7 +98,7 @@ func (h tierHost) Go(work func(context.Context) error, done func(error)) {
 }
 
 func (h tierHost) Read(r core.Read, done func([]core.ReadAnswer)) {
-	h.ask(&shard.Ask{Read: &r, ReadDone: func(answers []core.ReadAnswer) {
+	h.ask(&request.Read{Args: &r, Done: func(answers []core.ReadAnswer) {
 		if r.Identify {
 			h.n.w.lies.uploadRead(&answers[0])
 		}
@@ -103,11 +107,11 @@ func (h tierHost) Read(r core.Read, done func([]core.ReadAnswer)) {
 }
 
 func (h tierHost) Find(f core.Find, done func(core.Found, error)) {
-	h.ask(&shard.Ask{Find: &f, FindDone: done})
+	h.ask(&request.Find{Args: &f, Done: done})
 }
 
 func (h tierHost) Tiered(poll core.TierPoll, done func([]*core.TierFigures)) {
-	h.ask(&shard.Ask{Tiered: &poll, TieredDone: func(all []*core.TierFigures) {
+	h.ask(&request.ListTiered{Args: &poll, Done: func(all []*core.TierFigures) {
 		for _, f := range all {
 			h.addPending(f)
 		}
@@ -116,7 +120,7 @@ func (h tierHost) Tiered(poll core.TierPoll, done func([]*core.TierFigures)) {
 }
 
 func (h tierHost) Tier(r core.TierRequest, done func(*core.TierFigures, error)) {
-	h.ask(&shard.Ask{Tier: &r, TierDone: func(f *core.TierFigures, err error) {
+	h.ask(&request.Tier{Args: &r, Done: func(f *core.TierFigures, err error) {
 		if w := h.n.w; err == nil {
 			if h.addPending(f); r.Update == nil && r.Trim == 0 && w.tiering.onManifest != nil {
 				w.tiering.onManifest(h.n)
@@ -128,7 +132,7 @@ func (h tierHost) Tier(r core.TierRequest, done func(*core.TierFigures, error)) 
 }
 
 func (h tierHost) LimitWrites(l core.WriteLimit, done func(bool)) {
-	h.ask(&shard.Ask{Limit: &l, LimitDone: done})
+	h.ask(&request.Limit{Args: &l, Done: done})
 }
 
 func (h tierHost) addPending(f *core.TierFigures) {
@@ -145,7 +149,7 @@ func (h tierHost) Get(key string) (core.Document, bool) {
 }
 
 func (h tierHost) Put(changes []core.Change, done func(core.Revision, error)) {
-	h.ask(&shard.Ask{Put: changes, PutDone: done})
+	h.ask(&request.Put{Changes: changes, Done: done})
 }
 
-func (h tierHost) Sync(done func(error)) { h.ask(&shard.Ask{Sync: true, Done: done}) }
+func (h tierHost) Sync(done func(error)) { h.ask(&request.Sync{Done: done}) }

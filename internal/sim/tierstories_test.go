@@ -9,7 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 	"trine/internal/service/tier"
 )
@@ -37,7 +37,7 @@ func TestReplacedDiskIsInSyncFirstAndCopiesItsLocalRetentionLater(t *testing.T) 
 				t.Fatal(err)
 			}
 			s.await("the restart", func() bool { return n.Member && n.Streams[storyLog].InSyncCount() == 3 })
-			n.Ask(&shard.Ask{Name: storyLog, Move: []core.NodeID{3, 1, 2}, Done: func(error) {}})
+			n.Ask(&request.Move{Name: storyLog, To: []core.NodeID{3, 1, 2}, Done: func(error) {}})
 			s.await("the new replica to lead", func() bool { return s.leader() == n })
 			s.write(30)
 			s.requireAll(n, 0)
@@ -90,7 +90,7 @@ func TestPollingReadIsNotDelayedByItsRemoteParts(t *testing.T) {
 	}
 	s.bucket.hangsTill = s.w.now + 30*core.Second
 	s.w.After(100*core.Millisecond, func() {
-		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: other.ID, Records: []core.Record{{Stamp: -1}}}}})
+		n.Ask(&request.Append{Appends: []core.Append{{Stream: other.ID, Records: []core.Record{{Stamp: -1}}}}})
 	})
 	if as, took := poll(0); as[0].Err != nil || len(as[1].Batches) != 1 || took > 150*core.Millisecond {
 		t.Errorf("after %v: %+v", took, as)
@@ -117,7 +117,7 @@ func TestReplayReadsAheadAndSharesDownloads(t *testing.T) {
 	s.bucket.latency, s.bucket.gets = 50*core.Millisecond, 0
 	began := s.w.now
 	for range 5 {
-		n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: s.id, BytesMax: 1}}}, ReadDone: func([]core.ReadAnswer) {}})
+		n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: s.id, BytesMax: 1}}}, Done: func([]core.ReadAnswer) {}})
 	}
 	s.requireAll(n, 0)
 	if rounds := int((s.w.now - began) / s.bucket.latency); rounds > blocks/5 || s.bucket.gets > blocks+15 {
@@ -281,7 +281,7 @@ func TestSweepSparesObjectsThatItHasNotWritten(t *testing.T) {
 	for _, key := range foreign {
 		s.bucket.objects[key] = []byte{1}
 	}
-	s.w.Nodes[0].Ask(&shard.Ask{Name: storyLog, Remove: true, Done: func(error) {}})
+	s.w.Nodes[0].Ask(&request.Remove{Name: storyLog, Done: func(error) {}})
 	s.await("the deletion", func() bool { return len(s.bucket.objects) == len(foreign)+1 })
 	for _, key := range foreign {
 		if s.bucket.objects[key] == nil {
@@ -297,7 +297,7 @@ func TestOpenTransactionStopsUploadsAndIsReported(t *testing.T) {
 	s.write(20)
 	open := batch(t, string(storyValue(s.next)))
 	record.SetProducer(open, 1, 0, 0, true)
-	n.Ask(&shard.Ask{Appends: []core.Append{{Stream: s.id, Batch: open, Here: true, Txn: &core.TxnAppend{Begin: true, Marker: -1}}}})
+	n.Ask(&request.Append{Appends: []core.Append{{Stream: s.id, Batch: open, Here: true, Txn: &core.TxnAppend{Begin: true, Marker: -1}}}})
 	s.next++
 	s.write(30)
 	s.await("the report", func() bool { return len(n.tier.Status().Problems) == 1 })
@@ -334,7 +334,7 @@ func TestUncleanElectionTakesBackUploads(t *testing.T) {
 	p.Election = core.ElectAny
 	s := startTierStory(t, 3, p, core.Keep{Tier: releaseAtOnce})
 	s.w.unsure[storyLog] = true
-	s.w.Nodes[0].Ask(&shard.Ask{Name: storyLog, Move: []core.NodeID{2, 3}, Done: func(error) {}})
+	s.w.Nodes[0].Ask(&request.Move{Name: storyLog, To: []core.NodeID{2, 3}, Done: func(error) {}})
 	first, second := s.w.Nodes[1], s.w.Nodes[2]
 	s.await("the move", func() bool { v := first.Streams[storyLog]; return v.Leader == 2 && len(v.Members) == 2 && v.To == nil })
 	s.write(30)

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/journal/vfs"
 )
 
@@ -48,7 +49,7 @@ func storyValue(o core.Offset) []byte { return fmt.Appendf(nil, "%0400d", o) }
 // tryWrite appends one record with a timestamp.
 func (s *tierStory) tryWrite(stamp core.Stamp) error {
 	var o outcome
-	s.w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: s.id, To: &o,
+	s.w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: s.id, To: &o,
 		Records: []core.Record{{Stamp: stamp, Key: fmt.Append(s.padding, s.next%7), Value: storyValue(s.next)}}}}})
 	if !s.w.Until(20*core.Second, func() bool { return len(o.errs) > 0 }) {
 		s.Fatalf("the write of offset %d is not answered", s.next)
@@ -103,7 +104,7 @@ func (s *tierStory) awaitReleased() {
 
 func (s *tierStory) ask(n *Node, r core.Read) (answers []core.ReadAnswer) {
 	s.Helper()
-	n.Ask(&shard.Ask{Read: &r, ReadDone: func(as []core.ReadAnswer) { answers = as }})
+	n.Ask(&request.Read{Args: &r, Done: func(as []core.ReadAnswer) { answers = as }})
 	if !s.w.Until(20*core.Second, func() bool { return answers != nil }) {
 		s.Fatal("a read is not answered")
 	}
@@ -147,8 +148,8 @@ func (s *tierStory) requireAll(n *Node, from core.Offset) {
 func (s *tierStory) find(n *Node, kind core.FindKind, stamp core.Stamp) (found core.Found, err error) {
 	s.Helper()
 	done := false
-	n.Ask(&shard.Ask{Find: &core.Find{Stream: s.id, Kind: kind, Stamp: stamp},
-		FindDone: func(f core.Found, e error) { found, err, done = f, e, true }})
+	n.Ask(&request.Find{Args: &core.Find{Stream: s.id, Kind: kind, Stamp: stamp},
+		Done: func(f core.Found, e error) { found, err, done = f, e, true }})
 	if !s.w.Until(20*core.Second, func() bool { return done }) {
 		s.Fatal("a lookup is not answered")
 	}
@@ -161,14 +162,14 @@ func (s *tierStory) start() core.Offset {
 }
 
 func (s *tierStory) trim(before core.Offset) {
-	s.w.Nodes[0].Ask(&shard.Ask{Trim: &core.Trim{Stream: s.id, Before: before}, TrimDone: func(core.Offset, error) {}})
+	s.w.Nodes[0].Ask(&request.Trim{Args: &core.Trim{Stream: s.id, Before: before}, Done: func(core.Offset, error) {}})
 	s.await("the trim", func() bool { return s.start() == before })
 }
 
 func (s *tierStory) tryAlter(keep core.Keep) (err error) {
 	done := false
-	s.w.Nodes[0].Ask(&shard.Ask{Name: storyLog, Alter: &core.Alteration{Keep: &keep},
-		StreamDone: func(_ *core.Stream, e error) { err, done = e, true }})
+	s.w.Nodes[0].Ask(&request.Alter{Name: storyLog, Args: &core.Alteration{Keep: &keep},
+		Done: func(_ *core.Stream, e error) { err, done = e, true }})
 	s.await("the change", func() bool { return done })
 	return err
 }

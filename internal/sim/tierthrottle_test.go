@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/service/tier"
 )
 
@@ -50,7 +50,7 @@ func (f *flood) run(d core.Time, bytes int64) int64 {
 	for end := f.w.now + d; f.w.now < end && f.acked < before+bytes; f.w.Run(10 * core.Millisecond) {
 		for ; len(f.sent) < floodWindow && f.left > 0; f.left -= floodRecordBytes {
 			f.sent = append(f.sent, f.w.now)
-			f.w.Nodes[0].Ask(&shard.Ask{Appends: []core.Append{{Stream: f.id, Ack: f.ack, To: f, Records: []core.Record{{Stamp: -1, Value: f.value}}}}})
+			f.w.Nodes[0].Ask(&request.Append{Appends: []core.Append{{Stream: f.id, Ack: f.ack, To: f, Records: []core.Record{{Stamp: -1, Value: f.value}}}}})
 		}
 		for _, n := range f.w.Nodes {
 			f.peak = max(f.peak, n.j.Bytes(f.id))
@@ -139,7 +139,7 @@ func TestOpenTransactionThrottlesNoProducer(t *testing.T) {
 	f := startFlood(t, core.Single(core.FlushLazy), core.Tiering{Upload: true, LocalBytes: floodLocalBytes})
 	open := batch(t, "open")
 	record.SetProducer(open, 1, 0, 0, true)
-	f.leader().Ask(&shard.Ask{Appends: []core.Append{{Stream: f.id, Batch: open, Here: true, Txn: &core.TxnAppend{Begin: true, Marker: -1}}}})
+	f.leader().Ask(&request.Append{Appends: []core.Append{{Stream: f.id, Batch: open, Here: true, Txn: &core.TxnAppend{Begin: true, Marker: -1}}}})
 	if got := f.run(2*core.Second, 2*floodLocalBytes); got < 2*floodLocalBytes {
 		t.Errorf("wrote %d bytes", got)
 	}

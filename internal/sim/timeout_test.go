@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 const leaseAfterFence Class = "a fenced node has a lease"
@@ -48,7 +48,7 @@ func (l *leaseWatch) violated() bool {
 }
 
 func (n *Node) setFailureTimeout(d core.Time) {
-	n.Ask(&shard.Ask{Operate: &core.Operation{FailureTimeoutMs: int64(d / core.Millisecond)}, Done: func(error) {}})
+	n.Ask(&request.Operate{Args: &core.Operation{FailureTimeoutMs: int64(d / core.Millisecond)}, Done: func(error) {}})
 }
 
 // timeoutIs reports whether a timeout is in full effect on all running nodes.
@@ -71,8 +71,8 @@ func settleTimeout(t *testing.T, w *World, d core.Time) {
 func reverseOrder(n *Node, d core.Time) {
 	t := n.failureTimeout()
 	t.Target, t.Lease, t.Wait = d, max(t.Lease, d), min(t.Wait, d)
-	n.Ask(&shard.Ask{Put: []core.Change{{Key: core.FailureTimeoutKey, Value: t.Encode(), Expect: core.AnyRevision}},
-		PutDone: func(core.Revision, error) { n.w.After(2*core.Second, func() { n.setFailureTimeout(d) }) }})
+	n.Ask(&request.Put{Changes: []core.Change{{Key: core.FailureTimeoutKey, Value: t.Encode(), Expect: core.AnyRevision}},
+		Done: func(core.Revision, error) { n.w.After(2*core.Second, func() { n.setFailureTimeout(d) }) }})
 }
 
 // timeoutFault changes the timeout, and injects a fault just before or after that.
@@ -302,7 +302,7 @@ func TestDrainedNodeIsRemovedPromptlyUnderALongTimeout(t *testing.T) {
 	settleTimeout(t, w, core.FailureTimeoutMax)
 	var outcomes []core.Kind
 	operate := func(o core.Operation) {
-		w.Nodes[0].Ask(&shard.Ask{Operate: &o, Done: func(err error) { outcomes = append(outcomes, core.KindOf(err)) }})
+		w.Nodes[0].Ask(&request.Operate{Args: &o, Done: func(err error) { outcomes = append(outcomes, core.KindOf(err)) }})
 	}
 	remove := core.Operation{Remove: &core.Removal{Node: 4}}
 	operate(remove)

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // topology is the shape of a cluster for the liveness and status checks.
@@ -186,7 +186,7 @@ func (w *World) reaches(a, b *Node) bool {
 }
 
 // ask has the node answer a request that needs neither its disk nor the network, without letting time pass.
-func (n *Node) ask(a *shard.Ask) {
+func (n *Node) ask(a request.Request) {
 	n.Ask(a)
 	n.barrier = true // so that the control step takes it from its data shard
 	n.step()

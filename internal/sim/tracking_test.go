@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/stream/dedup"
 )
@@ -32,7 +32,7 @@ type nodeStreams struct {
 func (a nodeAPI) Streams() front.Streams { return nodeStreams{n: a.n} }
 
 func (s nodeStreams) Track(r core.TrackRequest, done func(core.Tracking, error)) {
-	s.n.Ask(&shard.Ask{Track: &r, TrackDone: done})
+	s.n.Ask(&request.Track{Args: &r, Done: done})
 }
 
 func (a nodeAPI) append(batch core.Append, done func(error)) {
@@ -50,7 +50,7 @@ func (a nodeAPI) append(batch core.Append, done func(error)) {
 		}
 		done(err)
 	})
-	a.n.Ask(&shard.Ask{Appends: []core.Append{batch}})
+	a.n.Ask(&request.Append{Appends: []core.Append{batch}})
 }
 
 // namedClient is an application with a deduplicating producer and a consumer that stores offsets. It often moves to

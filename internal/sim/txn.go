@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // coordinator decides about transactions in the plainest way. What it decided is never lost. What it only
@@ -209,7 +209,7 @@ func (c *coordinator) append(s *subject, data []byte, as *core.TxnAppend, done f
 				done(a, err)
 			}
 		}
-		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: s.id, Batch: slices.Clone(data), Here: true, Txn: &own,
+		n.Ask(&request.Append{Appends: []core.Append{{Stream: s.id, Batch: slices.Clone(data), Here: true, Txn: &own,
 			WaitMax: core.Second, To: told(once)}}})
 		c.w.After(2*core.Second, func() { once(core.Appended{}, &core.Error{Kind: core.Unknown}) })
 	}

@@ -6,7 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 func TestSeedsWithRareFaultsKeepTransactions(t *testing.T) {
@@ -33,7 +33,7 @@ func TestRolledBackMessagesStayHiddenFromSlowDisks(t *testing.T) {
 	ledEverywhere(w, "log")
 	write := func(data []byte) {
 		var o outcome
-		n.Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Batch: data, Here: true, To: &o, Txn: &core.TxnAppend{Begin: true, Marker: -1}}}})
+		n.Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Batch: data, Here: true, To: &o, Txn: &core.TxnAppend{Begin: true, Marker: -1}}}})
 		if !w.Until(core.Second, func() bool { return len(o.errs) == 1 }) || o.errs[0] != nil {
 			t.Fatal(o.errs)
 		}
@@ -48,13 +48,13 @@ func TestRolledBackMessagesStayHiddenFromSlowDisks(t *testing.T) {
 	w.Run(core.Second)
 	n.late = 100 * core.Millisecond
 	var got *core.ReadAnswer
-	n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 100}}, BytesMax: 100, Stable: true},
-		ReadDone: func(as []core.ReadAnswer) { got = &as[0] }})
+	n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: st.ID, BytesMax: 100}}, BytesMax: 100, Stable: true},
+		Done: func(as []core.ReadAnswer) { got = &as[0] }})
 	w.Run(50 * core.Millisecond)
 	if got != nil {
 		t.Fatal("it was read from memory: this test proves nothing")
 	}
-	n.Ask(&shard.Ask{Trim: &core.Trim{Stream: st.ID, Before: 2}, TrimDone: func(core.Offset, error) {}})
+	n.Ask(&request.Trim{Args: &core.Trim{Stream: st.ID, Before: 2}, Done: func(core.Offset, error) {}})
 	if !w.Until(core.Second, func() bool { return got != nil }) {
 		t.Fatal("the reader is not answered")
 	}

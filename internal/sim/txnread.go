@@ -5,14 +5,14 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // committed reads some of a stream as clients do who want what was committed. told takes what is theirs, and
 // where to read on: where nothing is left, that is where they were.
 func (c *coordinator) committed(n *Node, s *subject, from core.Offset, copied bool, told func(next core.Offset, values []string, err error)) {
-	n.Ask(&shard.Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: s.id, From: from, BytesMax: 16 << 10}},
-		BytesMax: 16 << 10, Stable: true, Copy: copied}, ReadDone: func(as []core.ReadAnswer) {
+	n.Ask(&request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: s.id, From: from, BytesMax: 16 << 10}},
+		BytesMax: 16 << 10, Stable: true, Copy: copied}, Done: func(as []core.ReadAnswer) {
 		a := &as[0]
 		if a.Err != nil {
 			told(from, nil, a.Err)

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestAVoteUnderTheNextKindIsKept: a stream becomes one under Raft, and a voter ends once it
@@ -28,7 +28,7 @@ func TestAVoteUnderTheNextKindIsKept(t *testing.T) {
 			t.Fatal(err)
 		}
 		kind := core.Majority(3)
-		other.Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: &kind}, StreamDone: func(*core.Stream, error) {}})
+		other.Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: &kind}, Done: func(*core.Stream, error) {}})
 		shows := func(lead core.NodeID) func() bool {
 			return func() bool { v := first.Streams["s"]; return v.Gen == 2 && (lead == 0 || v.Leader == lead) }
 		}
@@ -69,7 +69,7 @@ func TestFailedLeaderThatStillSendsIsReplaced(t *testing.T) {
 	w.wire(2, 5).slow = 60 * core.Millisecond
 	w.wire(1, 3).cutAB, w.wire(3, 4).cutBA, w.wire(3, 5).cutBA = true, true, true
 	for range 1000 {
-		w.Nodes[2].Ask(&shard.Ask{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1}}}}})
+		w.Nodes[2].Ask(&request.Append{Appends: []core.Append{{Stream: st.ID, Records: []core.Record{{Stamp: -1}}}}})
 		w.Run(3 * core.Millisecond)
 	}
 	if err := serves(w, w.Nodes[0], st, 2*core.Second); err != nil {

@@ -188,10 +188,6 @@ func (l *wire) sendOn(from *Node, connection int, m core.Message) {
 	if l.physical {
 		l.write(&p)
 	}
-	if len(p.data) > peerwire.MessageMax {
-		_, knows := p.to.release()
-		core.Assert(knows >= core.LargeEntriesVersion, "%T of %d bytes is too large for node %d", m, len(p.data), p.to.ID)
-	}
 	switch m := m.(type) {
 	case *core.Filled:
 		l.w.filled += len(p.data)
@@ -264,7 +260,7 @@ func (l *wire) propagate(p parcel, departs core.Time) {
 
 func (p *parcel) deliver() {
 	p.to.w.wire(p.from.ID, p.to.ID).count(p).delivered += uint64(len(p.data))
-	m, err := peerwire.Decode(p.data, peerwire.Version)
+	m, err := peerwire.Decode(p.data)
 	if err != nil {
 		panic(fmt.Sprintf("what link encoded it must decode: %v", err))
 	}

@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestStreamsWithAWitnessDoWhatIsPromised: see TestStreamsDoWhatIsPromised.
@@ -139,7 +140,7 @@ func TestReplacementWitnessVotes(t *testing.T) {
 		}
 		if next.ID == w.spare {
 			drain := &core.Operation{Drain: &core.Draining{Node: w.witness}}
-			w.Nodes[0].Ask(&shard.Ask{Operate: drain, Done: func(error) {}})
+			w.Nodes[0].Ask(&request.Operate{Args: drain, Done: func(error) {}})
 		}
 		votes := func() bool {
 			m := w.Nodes[0].Streams[s.name].Witness

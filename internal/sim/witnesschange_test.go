@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // degradedStream is a stream in a cluster of three nodes, one of which has failed.
@@ -53,7 +53,7 @@ func (d *degradedStream) alter(to core.Policy) {
 	if to == core.Majority(1) && d.failed.ID == 1 { // the metadata refuses to keep only the first replica
 		change.At = []core.NodeID{d.client.ID}
 	}
-	d.client.Ask(&shard.Ask{Name: "s", Alter: change, StreamDone: func(*core.Stream, error) {}})
+	d.client.Ask(&request.Alter{Name: "s", Args: change, Done: func(*core.Stream, error) {}})
 	changed := d.w.Until(5*core.Second, func() bool { return d.client.Streams["s"].Policy == to })
 	if !changed {
 		d.Fatalf("the policy has not changed: %+v", d.client.Streams["s"])
@@ -128,7 +128,7 @@ func TestModeChangeDoesNotBypassTheMinimumOfInSyncReplicas(t *testing.T) {
 	t.Parallel()
 	d := newDegradedStream(t, 0, 2, core.InSync(2, 2, core.FlushLazy))
 	change := &core.Alteration{Policy: new(core.Majority(2))}
-	d.client.Ask(&shard.Ask{Name: "s", Alter: change, StreamDone: func(*core.Stream, error) {}})
+	d.client.Ask(&request.Alter{Name: "s", Args: change, Done: func(*core.Stream, error) {}})
 	d.w.Run(3 * core.Second)
 	err := serves(d.w, d.client, d.st, core.Second)
 	if err == nil {
@@ -142,7 +142,7 @@ func TestDrainedWitnessVotesUntilTheFailedNodeReturns(t *testing.T) {
 	d := newDegradedStream(t, 3, 2, core.Majority(3))
 	d.restart(d.failed)
 	d.failed.Kill("test")
-	d.client.Ask(&shard.Ask{Operate: &core.Operation{Drain: &core.Draining{Node: 3}}, Done: func(error) {}})
+	d.client.Ask(&request.Operate{Args: &core.Operation{Drain: &core.Draining{Node: 3}}, Done: func(error) {}})
 	d.w.Run(3 * core.Second)
 	if !d.client.info(3).Draining {
 		t.Fatal("the witness is not draining")
@@ -161,7 +161,7 @@ func TestChangeToMajorityWaitsForHalfOfTheReplicas(t *testing.T) {
 	w.Nodes[3].Kill("test")
 	w.Nodes[4].Kill("test")
 	d.write("with one replica")
-	d.client.Ask(&shard.Ask{Name: "s", Alter: &core.Alteration{Policy: new(core.Majority(3))}, StreamDone: func(*core.Stream, error) {}})
+	d.client.Ask(&request.Alter{Name: "s", Args: &core.Alteration{Policy: new(core.Majority(3))}, Done: func(*core.Stream, error) {}})
 	w.Run(2 * core.Second)
 	err := serves(w, d.client, d.st, core.Second)
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/recovery"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // World is one simulated cluster.
@@ -74,7 +75,7 @@ type World struct {
 // observer sees the actions of all nodes. It can replace a request, to see its result.
 type observer interface {
 	stepped(*Node, *shard.Turn)
-	asked(shard.Ask) *shard.Ask
+	asked(request.Request) request.Request
 }
 
 // newObserver is set by tests that observe every world.

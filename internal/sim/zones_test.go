@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // zoneOutageMax is how long a stream may be unavailable after the loss of a zone.
@@ -258,7 +258,7 @@ func (z zonedRun) refusesAndDelivers() bool {
 
 func appendOne(w *World, n *Node, id core.StreamID) error {
 	var o outcome
-	n.Ask(&shard.Ask{Appends: []core.Append{{Stream: id, To: &o, Records: []core.Record{{Stamp: -1, Value: []byte("probe.0")}}}}})
+	n.Ask(&request.Append{Appends: []core.Append{{Stream: id, To: &o, Records: []core.Record{{Stamp: -1, Value: []byte("probe.0")}}}}})
 	if !w.Until(2*core.Second, func() bool { return len(o.errs) > 0 }) {
 		return errors.New("no answer")
 	}

@@ -27,7 +27,6 @@ const (
 )
 
 const (
-	historyVersion = 9  // the cluster version from which a primary writes marks
 	marksMax       = 64 // a standby that returns with an older mark counts as forked
 	forkedInterval = core.Second
 )
@@ -172,7 +171,7 @@ func (f *follower) checkHistory(r *pollResponse, done func(ok bool)) {
 func (s *source) mark(r *pollResponse, stored *mark, full bool, done func(*pollResponse, error)) {
 	newEpoch := func(p core.Progress) bool { return p.Epoch > s.streams[p.Stream].markedEpoch }
 	changed := full || len(r.Streams)+len(r.Removed)+len(r.Documents) > 0 || slices.ContainsFunc(r.Progress, newEpoch)
-	if !changed || s.w.env.Version() < historyVersion {
+	if !changed {
 		// If the response with a mark was lost, this one repeats the epochs that the mark covers.
 		if h := ownHistory(s.w.env); h != nil && (stored == nil || *stored != *h.last()) {
 			r.History = h

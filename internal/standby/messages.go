@@ -109,7 +109,7 @@ type pollResponse struct {
 
 	Receipts *receipts // for a cluster that is joining
 
-	History  history   // nil if the request has its last mark, and below historyVersion
+	History  history   // nil if the request has its last mark
 	Followed *followed // in a full listing: the history of the requester that the primary had copied as a standby
 }
 

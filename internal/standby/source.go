@@ -111,7 +111,7 @@ func (s *source) documentChanged(key string) {
 func (s *source) poll(request *pollRequest, done func(*pollResponse, error)) {
 	w, at := s.w, s.w.env.Now().Wall
 	// A standby would silently drop the state that its cluster version cannot store.
-	if theirs, ours := max(request.Version, core.LinksVersion), w.env.Version(); theirs < ours {
+	if theirs, ours := request.Version, w.env.Version(); theirs < ours {
 		done(nil, core.Fail("serve link", core.Invalid, "the standby has cluster version %d, and the primary has %d; "+
 			"upgrade the standby's nodes, then run `trine cluster raise` there", theirs, ours))
 		return

@@ -156,7 +156,7 @@ func (w *Worker) finishSwitch(f *follower, attempt int64) {
 func (w *Worker) flushCopies(f *follower, done func(ok bool)) {
 	var lazy []core.StreamID
 	for _, id := range sortedKeys(f.streams) {
-		if s := f.streams[id].local; s != nil && s.Policy.Flush == core.FlushLazy && w.env.Version() >= core.FlushRequestVersion {
+		if s := f.streams[id].local; s != nil && s.Policy.Flush == core.FlushLazy {
 			lazy = append(lazy, s.ID)
 		}
 	}

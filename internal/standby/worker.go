@@ -15,7 +15,6 @@ const (
 
 	sequenceMax = 1 << 60 // keeps a malformed message from overflowing State.Sequence
 
-	unreportedVersionMax = 15 // the highest cluster version of the releases without controlResponse.Version
 )
 
 // Config configures a Worker.
@@ -73,7 +72,7 @@ type Worker struct {
 	heard     int64     // the highest Sequence of this cluster that the other one has heard
 	forked    bool      // the primary lacks the standby's last mark; see history.go
 
-	peerVersion      int // at least the other cluster's version in its last message; 0 without one
+	peerVersion      int // the other cluster's version in its last message; 0 without one
 	recordingVersion bool
 
 	peerError, stepError error
@@ -333,11 +332,15 @@ func (w *Worker) call(poll *pollRequest, done func(*pollResponse, State)) {
 		if err == nil {
 			err = wire.Decode(b, r.fields)
 		}
+		if err == nil && poll != nil && r.Version < core.OldestVersion {
+			err = fmt.Errorf("the primary is below cluster version %d; upgrade its nodes to release %s or later, "+
+				"then run `trine cluster raise` there", core.OldestVersion, core.PreviousRelease)
+		}
 		if w.peerError = err; err != nil || w.stopped {
 			done(nil, State{})
 			return
 		}
-		w.peerVersion = cmp.Or(r.Version, unreportedVersionMax)
+		w.peerVersion = r.Version
 		w.hear(r.State, r.Heard, func() {
 			if poll != nil && (r.Poll == nil || r.State.Term < w.state.Term) {
 				r.Poll, w.peerError = nil, fmt.Errorf("the other cluster is not the primary: it is in phase %q of term %d, "+
@@ -373,7 +376,7 @@ func (w *Worker) Serve(request []byte, done func([]byte, error)) {
 			respond(nil, nil)
 			return
 		}
-		w.peerVersion = max(r.Poll.Version, core.LinksVersion)
+		w.peerVersion = r.Poll.Version
 		if w.source == nil || w.source.session != r.Poll.Session {
 			w.sessions++
 			w.source = newSource(w, uint64(w.env.Self().Incarnation)+uint64(w.claim.Expect)<<20+w.sessions)

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -43,7 +45,8 @@ func checkBackup(program, name string) (failed []string, n int, err error) {
 	if err != nil {
 		return nil, 0, err
 	}
-	if err := os.Rename(filepath.Join(original, "definitions.json"), filepath.Join(dir, "definitions.json")); err != nil {
+	if err := os.Rename(filepath.Join(original, "definitions.json"), filepath.Join(dir, "definitions.json")); err != nil &&
+		!errors.Is(err, fs.ErrNotExist) {
 		return nil, 0, err
 	}
 	c := &cluster{program: program, dir: dir, n: 3}

@@ -125,11 +125,15 @@ func holds(name string, want []string) func(*cluster) error {
 
 // api asks RabbitMQ's HTTP API.
 func (c *cluster) api(method, path string, body any) ([]byte, error) {
+	return apiOf(1, method, path, body)
+}
+
+func apiOf(node int, method, path string, body any) ([]byte, error) {
 	b, err := json.Marshal(body)
 	if err != nil {
 		return nil, err
 	}
-	r, err := http.NewRequest(method, "http://"+host(1)+":15672/api/"+path, bytes.NewReader(b))
+	r, err := http.NewRequest(method, "http://"+host(node)+":15672/api/"+path, bytes.NewReader(b))
 	if err != nil {
 		return nil, err
 	}

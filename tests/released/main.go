@@ -182,15 +182,8 @@ func checkOne(program, name string) (failed []string, n int, err error) {
 		return checkBackup(program, name)
 	}
 	err = opened(program, name, func(c *cluster, has map[string]bool) error {
-		if err := tieringNeedsItsVersion(c); err != nil {
-			return err
-		}
-		checkRepair, err := repairStaysOff(c)
-		if err != nil {
-			return err
-		}
 		failed, n = c.checkFeatures(has)
-		if err := checkRepair(); err != nil {
+		if err := repairStaysOff(c); err != nil {
 			return fmt.Errorf("automatic repair after the upgrade: %w", err)
 		}
 		if !has[defaultReplicas.name] {
@@ -227,6 +220,16 @@ func unpackFeatures(name, dir string) (map[string]bool, error) {
 
 // opened starts a copy of an archive's nodes and gives the features that it has.
 func opened(program, name string, do func(c *cluster, has map[string]bool) error) error {
+	return unpacked(program, name, func(c *cluster, has map[string]bool) error {
+		if err := c.start(); err != nil {
+			return err
+		}
+		return do(c, has)
+	})
+}
+
+// unpacked is like opened, but leaves the start of the nodes to do.
+func unpacked(program, name string, do func(c *cluster, has map[string]bool) error) error {
 	dir, err := os.MkdirTemp("", "released-")
 	if err != nil {
 		return err
@@ -250,9 +253,9 @@ func opened(program, name string, do func(c *cluster, has map[string]bool) error
 		return err
 	}
 	defer c.bucket.Close()
-	defer c.stop(syscall.SIGKILL)
-	if err := c.start(); err != nil {
+	if c.storedVersion, err = c.diskVersion(1); err != nil {
 		return err
 	}
+	defer c.stop(syscall.SIGKILL)
 	return do(c, has)
 }

@@ -71,12 +71,9 @@ func fillPriorities(name string) func(*cluster) error {
 }
 
 // checkBacklogAfterRaise expects the stored messages in their order of arrival, between new ones of a higher and a
-// lower priority than the default. It raises the cluster version, so it must come after the checks of old behavior.
+// lower priority than the default.
 func checkBacklogAfterRaise(c *cluster) error {
 	if err := within(time.Minute, func() error {
-		if _, err := c.run("cluster raise"); err != nil {
-			return err
-		}
 		return c.shows("trine/v1/object?protocol=amqp&vhost=%2F&name=quorum-backlog", `"strict_priorities":true`)
 	}); err != nil {
 		return err

@@ -98,27 +98,6 @@ func (c *cluster) awaitReleased(end int64) error {
 	})
 }
 
-// tieringNeedsItsVersion checks that a cluster of an earlier release refuses a tiered topic. Call it before anything
-// raises the cluster version.
-func tieringNeedsItsVersion(c *cluster) error {
-	var info struct{ Version int }
-	if err := c.getJSON("trine/v1/cluster", &info); err != nil || info.Version >= tierVersion || c.tierFlags == nil {
-		return err
-	}
-	return within(30*time.Second, func() error {
-		cl, err := c.kafka()
-		if err != nil {
-			return err
-		}
-		defer cl.Close()
-		r, err := kadm.NewClient(cl).CreateTopic(context.Background(), 1, 1, tieredSettings, "refused")
-		if err == nil || !strings.Contains(r.ErrMessage, "requires cluster version 11") {
-			return fmt.Errorf("a tiered topic in cluster version %d: got the error %v (%s)", info.Version, err, r.ErrMessage)
-		}
-		return nil
-	})
-}
-
 // openBucket starts an S3 server with the objects of the archive, if it has any. The caller must close it.
 func (c *cluster) openBucket() (err error) {
 	if c.bucket, err = s3test.Start(); err != nil {

@@ -365,10 +365,6 @@ var rotation = []part{
 
 	{name: "drill-faults", tier: release, minutes: 11, subject: replication + ` internal/drill`,
 		steps: []step{buildBinary, {script: `bin/trine drill run --all --runs 2 && bin/trine drill site-loss`}}},
-	{name: "drill-upgrades-old", tier: release, minutes: 14, subject: `internal/peerwire internal/journal/format`,
-		steps: []step{{env: `UPGRADES=all`, repeats: []string{`./internal/drill ` + oldestUpgrades("")}}}},
-	{name: "drill-upgrades-new", tier: release, minutes: 14, subject: `internal/peerwire internal/journal/format`,
-		steps: []step{{env: `UPGRADES=all`, repeats: []string{`./internal/drill ` + upgrade + oldestUpgrades("-")}}}},
 
 	// The required share of caught mutants applies to the whole sample, so it is not divided by area.
 	{name: "mutants-known", tier: release, minutes: 6, subject: `internal/sim`, reads: `internal/sim tests/mutants`,
@@ -387,12 +383,4 @@ var rotation = []part{
 	{name: "packages", tier: release, minutes: 14, subject: `deploy release`,
 		reads: `CHANGELOG.md LICENSE NOTICE README.md deploy docs release tests/runner/packages`,
 		steps: []step{tools, {script: `GOFLAGS= make dist && tests/runner/packages`}}},
-}
-
-// oldestUpgrades returns the subtests for the first five releases, each with a prefix.
-func oldestUpgrades(prefix string) (words string) {
-	for _, commit := range []string{"b448887", "8f2c15e", "731bc86", "eff709f", "3d30062"} {
-		words += " " + prefix + upgrade + "/from_" + commit
-	}
-	return words
 }

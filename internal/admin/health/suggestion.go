@@ -11,7 +11,7 @@ import (
 func (c *Checker) suggestReplicas(nodes []core.NodeInfo, streams []*core.Stream) string {
 	cluster := c.core.Cluster()
 	setting, _ := replicas.Get(cluster)
-	if setting > 1 || c.subjects == nil || cluster.Version() < core.DefaultReplicasVersion || !toleratesFailure(nodes) ||
+	if setting > 1 || c.subjects == nil || !toleratesFailure(nodes) ||
 		!c.subjects.WouldReplicate(streams) {
 		return ""
 	}

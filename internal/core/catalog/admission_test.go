@@ -6,25 +6,27 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 // admitAtOnce adds the replicas that the planner would admit with unlimited disks, as part of the last
 // command. Tests of other subjects use it, so that they need not plan after each command.
 func admitAtOnce(c *Catalog) {
 	with := planning(c)
+	with.Most, with.Even, with.DownFor = 0, false, func(core.NodeID) core.Time { return 0 }
+	with.MovingFor = func(core.StreamID) core.Time { return 0 }
 	with.Usage = map[core.NodeID]*core.DiskUsage{}
 	for id, n := range c.nodes {
 		if n.alive {
 			with.Usage[id] = &core.DiskUsage{Free: -1}
 		}
 	}
-	for more := c.WantsReplicas(); more; {
-		p := c.planner(with)
-		p.admitReplicas()
-		for i := range p.admissions {
-			c.admit(&p.admissions[i])
+	for more := planner.WantsReplicas(c.View()); more; {
+		plan, _ := planner.Plan(c.View(), with)
+		more = false
+		for i := range plan.Admissions {
+			more = c.moves().admit(&plan.Admissions[i]) || more
 		}
-		more = len(p.admissions) == admissionsMax
 	}
 }
 
@@ -58,21 +60,21 @@ func (r admissionCluster) alter(name string, p core.Policy, at ...core.NodeID) {
 func (r admissionCluster) planWith(free int64) {
 	r.t.Helper()
 	r.measure(free)
-	if plan, ok := r.c.Plan(r.with); ok {
+	if plan, ok := planner.Plan(r.c.View(), r.with); ok {
 		r.request(Arrange(plan))
 	}
 }
 
 func (r admissionCluster) wantNodes(name string, want ...core.NodeID) {
 	r.t.Helper()
-	if got := nodesOf(r.c.ByName(name).Members); !slices.Equal(got, want) {
+	if got := core.NodesOf(r.c.ByName(name).Members); !slices.Equal(got, want) {
 		r.t.Fatalf("%s has replicas on %v, want %v", name, got, want)
 	}
 }
 
 func (r admissionCluster) wantWaiting(streams int) {
 	r.t.Helper()
-	if o := r.c.ReplicasBlocked(); o.Replicas != streams || (o.Bytes > 0) != (streams > 0) {
+	if o := planner.ReplicasBlocked(r.c.View()); o.Replicas != streams || (o.Bytes > 0) != (streams > 0) {
 		r.t.Fatalf("the recorded obstacle is %+v, want one for %d streams", o, streams)
 	}
 }
@@ -93,7 +95,7 @@ func TestRequestedReplicasWaitForSpace(t *testing.T) {
 			r := newAdmissionCluster(t, c.from, "s")
 			c.request(r)
 			r.wantNodes("s", 1)
-			if !r.c.WantsReplicas() || !r.c.NeedsUsage(r.with) {
+			if !planner.WantsReplicas(r.c.View()) || !planner.NeedsUsage(r.c.View(), r.with) {
 				t.Fatal("the request does not call for a plan with the disk usage")
 			}
 			r.planWith(110 * mib) // the headroom is 20 MiB
@@ -177,7 +179,7 @@ func TestSoleVoterWaitsForTwoMore(t *testing.T) {
 	r.planWith(1000 * mib)
 	r.wantNodes("three", 1)
 	r.wantNodes("two", 1, 2)
-	if r.c.WantsReplicas() {
+	if planner.WantsReplicas(r.c.View()) {
 		t.Error("the planner would keep planning for a group that cannot grow")
 	}
 	r.startNew("-")
@@ -200,7 +202,7 @@ func TestConnectionsQueueStaysOnItsDrainedNode(t *testing.T) {
 	r.planWith(1000 * mib)
 	r.wantNodes("before", 3)
 	r.wantNodes("during", 3)
-	if left := r.c.Leaving(3, r.with).Copies; left != 0 {
+	if left := planner.Leaving(r.c.View(), 3, r.with).Copies; left != 0 {
 		t.Errorf("the drain waits for %d replicas", left)
 	}
 	r.request(removeNow(r.c, 3, true))
@@ -224,7 +226,7 @@ func BenchmarkPlanWithTenThousandWaitingStreams(b *testing.B) {
 		}
 	}
 	for b.Loop() {
-		if plan, _ := c.Plan(with); plan.Waiting == nil || plan.Waiting.Replicas != 10000 {
+		if plan, _ := planner.Plan(c.View(), with); plan.Waiting == nil || plan.Waiting.Replicas != 10000 {
 			b.Fatalf("the plan records %+v", plan.Waiting)
 		}
 	}

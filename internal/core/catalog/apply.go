@@ -24,52 +24,55 @@ func (c *Catalog) apply(r *reader) Result {
 	}
 	k := kind(r.Byte())
 	c.running.divisible = k == kindRegister || k == kindRegisterRun || k == kindFence || k == kindSuspend || k == kindHandOver
-	switch k {
-	case kindPut:
-		return c.applyPut(r)
-	case kindRegister:
-		return c.applyRegister(r)
-	case kindFence, kindHandOver:
-		p := r.peer()
-		if r.bad() {
-			break
-		}
-		if k == kindFence {
-			return c.fence(p, false)
-		}
-		return c.handOver(p)
-	case kindInSync:
-		return c.applyInSync(r)
-	case kindMove:
-		name, to := r.Text(), r.nodes()
-		if !r.bad() {
-			return c.applyMove(name, to)
-		}
-	case kindReport:
-		return c.applyReport(r)
-	case kindDecide:
-		name, disk := r.Text(), core.DiskID(r.Uint())
-		if !r.bad() {
-			return c.decide(name, disk)
-		}
-	case kindYield:
-		return c.applyYield(r)
-	case kindChanged:
-		return c.applyChanged(r)
-	case kindGrow:
-		if !r.bad() {
-			return c.grow()
-		}
-	case kindVote:
-		if nodes := r.nodes(); !r.bad() {
-			return c.vote(nodes)
-		}
-	default:
-		if !r.Failed() {
-			return c.applyLater(k, r)
-		}
+	if c.version < introduced[k] {
+		return tooEarly("", introduced[k])
+	}
+	if apply := commands[k]; apply != nil && !r.Failed() {
+		return apply(c, r)
+	}
+	if !r.Failed() {
+		r.Fail(fmt.Sprintf("unknown command type %d", k))
 	}
 	return r.invalid()
+}
+
+// commands has the function that applies each kind of command.
+var commands = map[kind]func(*Catalog, *reader) Result{
+	kindPut:         on(updates.applyPut),
+	kindRename:      on(updates.applyRename),
+	kindLinkedPut:   on(updates.applyLinkedPut),
+	kindRaise:       (*Catalog).applyRaise,
+	kindTimeout:     (*Catalog).applyTimeout,
+	kindRepairDelay: (*Catalog).applyRepairDelay,
+	kindLosses:      on(lossRecords.applyLossReport),
+	kindChanged:     on(updates.applyChanged),
+
+	kindRegister:    on(membership.applyRegister),
+	kindRegisterRun: on(membership.applyRegisterRun),
+	kindFence:       on(membership.applyFence),
+	kindSuspend:     on(membership.applySuspend),
+	kindHandOver:    on(membership.applyHandOver),
+	kindDrain:       on(membership.applyDrain),
+	kindRemove:      on(membership.applyRemove),
+
+	kindInSync:       on(elections.applyInSync),
+	kindUpdateInSync: on(elections.applyUpdateInSync),
+	kindReport:       on(elections.applyReport),
+	kindReportLogs:   on(elections.applyReportLogs),
+	kindDecide:       on(elections.applyDecide),
+	kindYield:        on(elections.applyYield),
+
+	kindMove:    on(moves.applyMove),
+	kindVote:    on(moves.applyVote),
+	kindArrange: on(moves.applyArrange),
+	kindPartial: on(moves.applyPartial),
+
+	kindGrow: on(placement.applyGrow),
+}
+
+// on adapts a method of one of the types that change a catalog.
+func on[T ~struct{ *Catalog }](apply func(T, *reader) Result) func(*Catalog, *reader) Result {
+	return func(c *Catalog, r *reader) Result { return apply(T{c}, r) }
 }
 
 // bad says that what was read is no whole command.

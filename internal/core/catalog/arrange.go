@@ -7,45 +7,17 @@ import (
 	"trine/internal/core/wire"
 )
 
-// Arrangement is what the leader of the catalog has planned (plan.go): copies and votes that shall be
-// elsewhere. The plan is in the command, so that a later release may plan otherwise.
-type Arrangement struct {
-	Moves  []Relocation
-	Voters []core.NodeID // who shall vote in the catalog; nil: as now
-	Even   bool          // nothing is left to be balanced
-
-	// Repairs are the records that have changed. One without a state is deleted. They require core.RepairVersion.
-	Repairs []core.Repair
-
-	// Rebalancing, if not nil, replaces the record of what blocks rebalancing. The zero value deletes it.
-	Rebalancing *core.RepairObstacle
-
-	// Admissions and Waiting require core.PlannedReplicasVersion. Waiting is like Rebalancing, for requested replicas.
-	Admissions []Admission
-	Waiting    *core.RepairObstacle
-}
-
-func (a *Arrangement) fields(w *wire.Coder) {
-	wire.List(w, 1, &a.Moves, (*Relocation).fields)
+func arrangementFields(a *core.Arrangement, w *wire.Coder) {
+	wire.List(w, 1, &a.Moves, relocationFields)
 	nodes(w, 2, &a.Voters)
 	w.Flag(3, &a.Even)
 	wire.List(w, 4, &a.Repairs, (*core.Repair).Fields)
 	wire.Value(w, 5, &a.Rebalancing, (*core.RepairObstacle).Fields)
-	wire.List(w, 6, &a.Admissions, (*Admission).fields)
+	wire.List(w, 6, &a.Admissions, admissionFields)
 	wire.Value(w, 7, &a.Waiting, (*core.RepairObstacle).Fields)
 }
 
-// Relocation puts the copies of one stream on other nodes, the preferred leader first. It counts only
-// for the stream as it was at Revision.
-type Relocation struct {
-	Stream   core.StreamID
-	Revision core.Revision
-	To       []core.NodeID
-	Repair   bool   // it replaces the replica of a node that is down; requires core.RepairVersion
-	Cancel   string // if not empty, why it undoes the move in progress; requires core.SafeMovesVersion
-}
-
-func (l *Relocation) fields(w *wire.Coder) {
+func relocationFields(l *core.Relocation, w *wire.Coder) {
 	wire.Uint(w, 1, &l.Stream)
 	wire.Int(w, 2, &l.Revision)
 	nodes(w, 3, &l.To)
@@ -55,41 +27,43 @@ func (l *Relocation) fields(w *wire.Coder) {
 
 // Arrange carries out a plan. A relocation is refused alone, where its stream has changed; Result.IDs
 // names those.
-func Arrange(a Arrangement) []byte { return later(kindArrange, a.fields) }
+func Arrange(a core.Arrangement) []byte {
+	return later(kindArrange, func(w *wire.Coder) { arrangementFields(&a, w) })
+}
 
-func (c *Catalog) applyArrange(r *reader) Result {
-	var a Arrangement
-	if !r.fields(a.fields) {
+func (mv moves) applyArrange(r *reader) Result {
+	var a core.Arrangement
+	if !r.fields(func(w *wire.Coder) { arrangementFields(&a, w) }) {
 		return r.invalid()
 	}
 	var res Result
 	for i := range a.Moves {
-		if !c.relocate(&a.Moves[i]) {
+		if !mv.relocate(&a.Moves[i]) {
 			res.IDs = append(res.IDs, a.Moves[i].Stream)
 		}
 	}
 	for i := range a.Admissions {
-		if !c.admit(&a.Admissions[i]) {
+		if !mv.admit(&a.Admissions[i]) {
 			res.IDs = append(res.IDs, a.Admissions[i].Stream)
 		}
 	}
-	if voters := c.streams[core.CatalogStream]; len(a.Voters) > 0 && c.mayMove(voters, a.Voters) {
-		c.edit(voters).Policy.Copies = len(a.Voters)
-		c.moveTo(voters, a.Voters, a.Voters)
+	if voters := mv.streams[core.CatalogStream]; len(a.Voters) > 0 && mv.mayMove(voters, a.Voters) {
+		mv.edit(voters).Policy.Copies = len(a.Voters)
+		mv.moveTo(voters, a.Voters, a.Voters)
 	}
 	if a.Even {
-		c.uneven, c.returned = false, nil
+		mv.uneven, mv.returned = false, nil
 	}
-	c.recordObstacle(core.RebalancingKey, a.Rebalancing)
-	c.recordObstacle(core.NewReplicasKey, a.Waiting)
+	mv.recordObstacle(core.RebalancingKey, a.Rebalancing)
+	mv.recordObstacle(core.NewReplicasKey, a.Waiting)
 	for i := range a.Repairs {
-		c.recordRepair(&a.Repairs[i])
+		mv.recordRepair(&a.Repairs[i])
 	}
 	return res
 }
 
 // recordObstacle stores o under a key, or deletes the key if o is empty. It does nothing if o is nil.
-func (c *Catalog) recordObstacle(key string, o *core.RepairObstacle) {
+func (mv moves) recordObstacle(key string, o *core.RepairObstacle) {
 	if o == nil {
 		return
 	}
@@ -97,48 +71,48 @@ func (c *Catalog) recordObstacle(key string, o *core.RepairObstacle) {
 	if o.Reason != "" {
 		change.Value = wire.Append(nil, o.Fields)
 	}
-	c.putDocument(&change)
+	mv.putDocument(&change)
 }
 
 // mayMove says whether a stream's copies can be put on the nodes to.
-func (c *Catalog) mayMove(st *stream, to []core.NodeID) bool {
-	if len(to) == 0 || st.Changing || len(st.doubt) > 0 || c.checkNodes(st.Name, to).Kind != core.OK {
+func (mv moves) mayMove(st *stream, to []core.NodeID) bool {
+	if len(to) == 0 || st.Changing || len(st.doubt) > 0 || mv.checkNodes(st.Name, to).Kind != core.OK {
 		return false
 	}
-	may := c.takes
+	may := mv.takes
 	if st.ID == core.CatalogStream {
-		may = c.mayVote
+		may = mv.mayVote
 	}
-	return !slices.ContainsFunc(to, func(id core.NodeID) bool { return !may(id) && st.memberOn(id) < 0 })
+	return !slices.ContainsFunc(to, func(id core.NodeID) bool { return !may(id) && st.MemberOn(id) < 0 })
 }
 
-func (c *Catalog) relocate(l *Relocation) bool {
-	st := c.streams[l.Stream]
+func (mv moves) relocate(l *core.Relocation) bool {
+	st := mv.streams[l.Stream]
 	if st == nil || st.ID == core.CatalogStream || st.Revision != l.Revision {
 		return false
 	}
 	if l.Cancel != "" {
-		return c.cancelMove(st)
+		return mv.cancelMove(st)
 	}
-	if !c.mayMove(st, l.To) || l.Repair && !c.mayRepair(st, l.To) {
+	if !mv.mayMove(st, l.To) || l.Repair && !mv.mayRepair(st, l.To) {
 		return false
 	}
-	if c.awaitsAdmission(st) { // the space for the other targets has not been checked
-		c.moveTo(st, c.placedAt(st, l.To), l.To)
+	if mv.awaitsAdmission(st) { // the space for the other targets has not been checked
+		mv.moveTo(st, mv.placedAt(st, l.To), l.To)
 		return true
 	}
-	automatic := c.version >= core.SafeMovesVersion && (st.to == nil || st.automatic || st.repairing)
-	at := slices.Clone(c.placedAt(st, l.To))
-	c.edit(st).At = at
-	c.heads(st, l.To)
+	automatic := mv.has(ruleSafeMoves) && (st.to == nil || st.automatic || st.repairing)
+	at := slices.Clone(mv.placedAt(st, l.To))
+	mv.edit(st).At = at
+	mv.heads(st, l.To)
 	st.repairing = l.Repair
-	c.placeForMove(st)
+	mv.placeForMove(st)
 	st.automatic = automatic && st.to != nil
 	return true
 }
 
 // placedAt gives where a stream is said to live once its copies are on the nodes to; nil: anywhere.
-func (c *Catalog) placedAt(st *stream, to []core.NodeID) []core.NodeID {
+func (mv moves) placedAt(st *stream, to []core.NodeID) []core.NodeID {
 	if slices.ContainsFunc(st.At, func(id core.NodeID) bool { return !slices.Contains(to, id) }) {
 		return to[:min(len(st.At), len(to))]
 	}
@@ -147,16 +121,16 @@ func (c *Catalog) placedAt(st *stream, to []core.NodeID) []core.NodeID {
 
 // goesWithout says whether a move need not wait for a copy: its node is dead, and without it as many
 // copies are in sync as before.
-func (c *Catalog) goesWithout(st *stream, m core.Member) bool {
-	if c.version < 2 || st.Policy.Raft() || c.standing(m.Disk) {
+func (mv moves) goesWithout(st *stream, m core.Member) bool {
+	if !mv.has(ruleMembership) || st.Policy.Raft() || mv.standing(m.Disk) {
 		return false
 	}
-	if (st.repairing || c.version >= core.SafeMovesVersion) && !slices.Contains(st.From, m.Node) {
+	if (st.repairing || mv.has(ruleSafeMoves)) && !slices.Contains(st.From, m.Node) {
 		return false // the replacement has failed, so the replica that it was to replace is still needed
 	}
 	had, has := 0, 0
 	for _, m := range st.Members {
-		if m.InSync && c.standing(m.Disk) {
+		if m.InSync && mv.standing(m.Disk) {
 			if slices.Contains(st.From, m.Node) {
 				had++
 			}
@@ -166,4 +140,34 @@ func (c *Catalog) goesWithout(st *stream, m core.Member) bool {
 		}
 	}
 	return has > 0 && has >= min(had, len(st.to)-1)
+}
+
+// cancelable reports whether a move was planned, and can be undone without a loss of redundancy.
+func (mv moves) cancelable(st *stream) bool {
+	if st.to == nil || !st.automatic && !st.repairing || st.Changing || len(st.doubt) > 0 ||
+		mv.checkNodes(st.Name, st.From).Kind != core.OK {
+		return false
+	}
+	return mv.sourcesInSync(st) ||
+		!slices.ContainsFunc(st.Members, func(m core.Member) bool { return m.InSync && !slices.Contains(st.From, m.Node) })
+}
+
+// sourcesInSync reports whether all replicas that a stream had before its move are running and in sync.
+func (mv moves) sourcesInSync(st *stream) bool {
+	return !slices.ContainsFunc(st.From, func(id core.NodeID) bool {
+		i := st.MemberOn(id)
+		return i < 0 || !st.Members[i].InSync || !mv.standing(st.Members[i].Disk)
+	})
+}
+
+// cancelMove moves a stream back. That drops the new replicas at once, unless they are in sync.
+func (mv moves) cancelMove(st *stream) bool {
+	if !mv.has(ruleSafeMoves) || !mv.cancelable(st) {
+		return false
+	}
+	from := st.From
+	if mv.moveTo(st, mv.placedAt(st, from), from); st.to != nil && len(st.Members) == len(from) {
+		mv.heads(st, nil) // the preferred leader may be down
+	}
+	return true
 }

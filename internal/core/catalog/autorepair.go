@@ -8,7 +8,7 @@ import (
 	"trine/internal/core/wire"
 )
 
-// This file has the state and the commands of automatic repair. autorepairplan.go has its decisions.
+// This file has the state and the commands of automatic repair. Package planner has its decisions.
 
 // repairDelay is the command that sets the repair delay.
 type repairDelay struct{ ms int64 }
@@ -22,9 +22,6 @@ func (c *Catalog) applyRepairDelay(in *reader) Result {
 	var d repairDelay
 	if !in.fields(d.fields) {
 		return in.invalid()
-	}
-	if c.version < core.RepairVersion {
-		return refused(core.Invalid, "", "%s", core.NeedsVersion("", core.RepairVersion).Detail)
 	}
 	if err := core.CheckRepairDelay(d.ms); err != nil {
 		return refused(err.Kind, "", "%s", err.Detail)
@@ -51,21 +48,21 @@ func (c *Catalog) Repair(id core.NodeID) core.Repair {
 
 // recordRepair stores a repair, or deletes the record if r has no state. A node that returns after it has lost
 // replicas gets its share back from the balancer.
-func (c *Catalog) recordRepair(r *core.Repair) {
+func (mv moves) recordRepair(r *core.Repair) {
 	change := core.Change{Key: core.RepairKey(r.Node)}
 	if r.State != "" {
 		change.Value = wire.Append(nil, r.Fields)
-	} else if c.Repair(r.Node).Started {
-		c.uneven = true
+	} else if mv.Repair(r.Node).Started {
+		mv.uneven = true
 	}
-	c.putDocument(&change)
+	mv.putDocument(&change)
 }
 
 // noteReturn is called when a node registers. If a repair has moved replicas off it, it alone needs new ones, unless
 // the cluster was to be balanced anyway.
-func (c *Catalog) noteReturn(id core.NodeID) {
-	if c.version >= core.SafeMovesVersion && c.Repair(id).Started && (!c.uneven || c.returned != nil) && !slices.Contains(c.returned, id) {
-		c.returned = append(c.returned, id)
+func (mb membership) noteReturn(id core.NodeID) {
+	if mb.has(ruleSafeMoves) && mb.Repair(id).Started && (!mb.uneven || mb.returned != nil) && !slices.Contains(mb.returned, id) {
+		mb.returned = append(mb.returned, id)
 	}
 }
 
@@ -91,16 +88,16 @@ func (c *Catalog) SoleFailure() (id core.NodeID, failure core.Revision) {
 
 // mayRepair reports whether a planned repair is still wanted when it is applied: automatic repair is on, and it
 // moves a replica off the only node that is down.
-func (c *Catalog) mayRepair(st *stream, to []core.NodeID) bool {
-	id, _ := c.SoleFailure()
-	return c.RepairDelay() != 0 && st.memberOn(id) >= 0 && !slices.Contains(to, id)
+func (mv moves) mayRepair(st *stream, to []core.NodeID) bool {
+	id, _ := mv.SoleFailure()
+	return mv.RepairDelay() != 0 && st.MemberOn(id) >= 0 && !slices.Contains(to, id)
 }
 
 // notePlacement records whether an explicit list of nodes merely reorders replicas that the cluster has placed, as
 // a rebalancing of leaders does. Call it before the list takes effect.
-func (c *Catalog) notePlacement(st *stream, at []core.NodeID) {
-	same := len(at) == len(st.Members) && !slices.ContainsFunc(at, func(id core.NodeID) bool { return st.memberOn(id) < 0 })
-	st.reordered = c.version >= core.RepairVersion && same && !st.hasExplicitPlacement()
+func (mv moves) notePlacement(st *stream, at []core.NodeID) {
+	same := len(at) == len(st.Members) && !slices.ContainsFunc(at, func(id core.NodeID) bool { return st.MemberOn(id) < 0 })
+	st.reordered = mv.has(ruleAutomaticRepair) && same && !st.hasExplicitPlacement()
 }
 
 // hasExplicitPlacement reports whether Stream.At determines the nodes of the replicas. A single node in it is only the
@@ -108,7 +105,7 @@ func (c *Catalog) notePlacement(st *stream, at []core.NodeID) {
 func (st *stream) hasExplicitPlacement() bool { return (st.Manual || len(st.At) > 1) && !st.reordered }
 
 // streamFlag writes or reads the IDs of the streams in which a flag is set.
-func (c *Catalog) streamFlag(w *wire.Coder, n wire.Number, streams []*stream, flag func(*stream) *bool) {
+func (cp checkpoint) streamFlag(w *wire.Coder, n wire.Number, streams []*stream, flag func(*stream) *bool) {
 	var ids []core.StreamID
 	for _, st := range streams {
 		if *flag(st) {
@@ -119,10 +116,10 @@ func (c *Catalog) streamFlag(w *wire.Coder, n wire.Number, streams []*stream, fl
 		return
 	}
 	for _, id := range ids {
-		if c.streams[id] == nil {
+		if cp.streams[id] == nil {
 			w.Fail(fmt.Errorf("field %d refers to unknown stream %d", n, id))
 			return
 		}
-		*flag(c.streams[id]) = true
+		*flag(cp.streams[id]) = true
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 const testRepairDelay = 10 * core.Second
@@ -14,7 +15,7 @@ const testRepairDelay = 10 * core.Second
 // repairCluster is a zonedCluster with automatic repair, in which the delay has elapsed unless a test changes that.
 type repairCluster struct {
 	*zonedCluster
-	with Planning
+	with planner.Input
 }
 
 func newRepairCluster(t *testing.T, zones string) *repairCluster {
@@ -43,7 +44,9 @@ func (r *repairCluster) downFor(d core.Time) {
 	r.with.DownFor = func(core.NodeID) core.Time { return d }
 }
 
-func (r *repairCluster) nodes(name string) []core.NodeID { return nodesOf(r.c.ByName(name).Members) }
+func (r *repairCluster) nodes(name string) []core.NodeID {
+	return core.NodesOf(r.c.ByName(name).Members)
+}
 
 func (r *repairCluster) wantRepair(id core.NodeID, state core.RepairState, reasons ...core.RepairReason) {
 	r.t.Helper()
@@ -231,7 +234,7 @@ func TestReturningNodeCancelsItsRepair(t *testing.T) {
 		before := len(r.c.copiesOn(2))
 		r.kill(2)
 		started := r.planOnly(r.with)
-		late, _ := r.c.Plan(func() Planning { more := r.with; more.Most = 100; return more }())
+		late, _ := planner.Plan(r.c.View(), func() planner.Input { more := r.with; more.Most = 100; return more }())
 		r.start(2)
 		r.apply(Arrange(late)) // planned before the return
 		r.with.Even = false
@@ -259,11 +262,11 @@ func TestReplicaSurvivesTheFailureOfItsReplacement(t *testing.T) {
 		r.planOnly(r.with)
 		r.start(1)
 		r.catchUp(0)
-		if s := r.c.ByName("s"); s.InSyncCount() != p.Copies || !slices.Contains(nodesOf(s.Members), 1) {
+		if s := r.c.ByName("s"); s.InSyncCount() != p.Copies || !slices.Contains(core.NodesOf(s.Members), 1) {
 			t.Fatalf("after node 1 has returned: %s", r.c.DescribeStream(s.ID))
 		}
 		r.convergeWith(r.with) // repairs the target
-		if s := r.c.ByName("s"); s.To != nil || s.InSyncCount() != p.Copies || slices.Contains(nodesOf(s.Members), target) {
+		if s := r.c.ByName("s"); s.To != nil || s.InSyncCount() != p.Copies || slices.Contains(core.NodesOf(s.Members), target) {
 			t.Errorf("after the repair of node %d: %s", target, r.c.DescribeStream(s.ID))
 		}
 	}
@@ -357,7 +360,7 @@ func BenchmarkPendingRepair(b *testing.B) {
 			r.kill(1)
 			r.downFor(0)
 			for b.Loop() {
-				r.c.Plan(r.with)
+				planner.Plan(r.c.View(), r.with)
 			}
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 	"trine/internal/core/wire"
 )
 
@@ -100,7 +101,7 @@ func TestEveryBalancingStepLowersTheImbalanceUntilNoneCan(t *testing.T) {
 		with := planning(z.c)
 		z.c.uneven, with.Most = true, []int{2, 3, 50}[seed%3]
 		for z.c.uneven {
-			plan, any := z.c.Plan(with)
+			plan, any := planner.Plan(z.c.View(), with)
 			if !any || len(plan.Moves) > with.Most {
 				t.Fatalf("seed %d: %d moves with a limit of %d", seed, len(plan.Moves), with.Most)
 			}

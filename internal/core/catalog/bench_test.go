@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 // filled gives three nodes with n mirrored streams on all of them.
@@ -87,7 +88,7 @@ func BenchmarkPlace10000Partitions(b *testing.B) {
 		cs[i].Define = &core.Definition{Name: fmt.Sprint("kafka/clicks/", i), Policy: core.InSync(3, 2, core.FlushLazy)}
 	}
 	command := Put(core.Peer{}, cs)
-	for _, version := range []int{spreadVersion, core.ZonesVersion} {
+	for _, version := range []int{int(ruleTopicSpread), int(ruleZones)} {
 		b.Run(fmt.Sprint("version", version), func(b *testing.B) {
 			for b.Loop() {
 				c := New(1, []core.Member{{Node: 1, Disk: 16, InSync: true}})
@@ -106,7 +107,7 @@ func BenchmarkPlace10000Partitions(b *testing.B) {
 func BenchmarkPlan10000Partitions(b *testing.B) {
 	for _, zones := range []string{"abc", "aaabbc"} {
 		for _, perTopic := range []int{10000, 50, 1} {
-			for _, version := range []int{spreadVersion, core.ZonesVersion} {
+			for _, version := range []int{int(ruleTopicSpread), int(ruleZones)} {
 				b.Run(fmt.Sprintf("%s/%d-per-topic/version%d", zones, perTopic, version), func(b *testing.B) {
 					c := New(1, []core.Member{{Node: 1, Disk: 16, InSync: true}})
 					c.Apply(1, Raise(core.Raise{To: version}))
@@ -123,7 +124,7 @@ func BenchmarkPlan10000Partitions(b *testing.B) {
 					with := planning(c)
 					with.Most = 8
 					for b.Loop() {
-						c.Plan(with)
+						planner.Plan(c.View(), with)
 					}
 				})
 			}

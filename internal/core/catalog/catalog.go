@@ -12,7 +12,6 @@ import (
 type Catalog struct {
 	cluster uint64
 	version int // of the cluster: see later.go
-	knows   int // the newest that the program knows; 0: all
 	applied core.Index
 	minted  uint64 // streams that the present command has defined
 
@@ -278,3 +277,6 @@ func (c *Catalog) votes(disk core.DiskID) bool {
 
 // Voters gives who shall vote in the catalog: InSync where it does.
 func (c *Catalog) Voters() []core.Member { return c.streams[core.CatalogStream].Members }
+
+// Moving returns the streams whose replicas are being moved. The caller must not modify the result.
+func (c *Catalog) Moving() []core.StreamID { return c.moving.list() }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 func TestCensusReplacesTheExaminationOfAllReplicas(t *testing.T) {
@@ -14,8 +15,8 @@ func TestCensusReplacesTheExaminationOfAllReplicas(t *testing.T) {
 		r.must(Put(r.c.nodes[1].Peer, []core.Change{{Define: &core.Definition{Name: fmt.Sprint("s", i), Policy: core.Majority(3)}}}))
 	}
 	r.must(Fence(r.c.nodes[3].Peer))
-	want, _ := r.c.Plan(r.with)
-	census, calls := r.c.NewCensus(r.with), 1
+	want, _ := planner.Plan(r.c.View(), r.with)
+	census, calls := planner.NewCensus(r.c.View(), r.with), 1
 	for !r.c.Count(census, r.with, 4) {
 		calls++
 	}
@@ -24,7 +25,7 @@ func TestCensusReplacesTheExaminationOfAllReplicas(t *testing.T) {
 		t.Errorf("the plan has examined stream %d", id)
 		return 1
 	}
-	got, _ := r.c.Plan(r.with)
+	got, _ := planner.Plan(r.c.View(), r.with)
 	if calls != 3 || len(got.Repairs) != 1 || !reflect.DeepEqual(got.Repairs, want.Repairs) {
 		t.Errorf("after %d slices, the repairs are %+v, want 3 and %+v", calls, got.Repairs, want.Repairs)
 	}

@@ -9,6 +9,11 @@ import (
 	"trine/internal/core/wire"
 )
 
+// checkpoint encodes and decodes the parts of a catalog.
+type checkpoint struct{ *Catalog }
+
+func (c *Catalog) checkpoint() checkpoint { return checkpoint{c} }
+
 // checkpointVersion is the first byte of an encoded catalog.
 // Version 1 does not say where a move began. Version 3, from cluster version 2 on, ends with
 // numbered fields (later.go).
@@ -44,7 +49,7 @@ func (c *Catalog) Encode() []byte {
 
 // header writes what precedes the streams in a checkpoint.
 func (w *writer) header(c *Catalog) {
-	if c.version > 1 {
+	if c.has(ruleMembership) {
 		w.byte(checkpointFields)
 	} else {
 		w.byte(checkpointFirst)
@@ -126,7 +131,7 @@ func Decode(b []byte) (*Catalog, error) {
 	c := empty(r.Uint())
 	c.applied, c.unfinished = core.Index(r.Int()), r.bool()
 	for i := r.Count(7); i > 0 && !r.Failed(); i-- {
-		c.readNode(r)
+		c.checkpoint().readNode(r)
 	}
 	for i := r.Count(2); i > 0 && !r.Failed(); i-- {
 		d, of := core.DiskID(r.Uint()), core.NodeID(r.int32())
@@ -141,18 +146,18 @@ func Decode(b []byte) (*Catalog, error) {
 		}
 	}
 	for i := r.Count(20); i > 0 && !r.Failed(); i-- {
-		c.readStream(r, version)
+		c.checkpoint().readStream(r, version)
 	}
 	if c.streams[core.CatalogStream] == nil {
 		r.Fail("missing metadata stream")
 	}
 	for i := r.Count(5); i > 0 && !r.Failed(); i-- {
-		c.readDocument(r)
+		c.checkpoint().readDocument(r)
 	}
 	if version >= checkpointFields {
-		if err := wire.Decode(r.Bytes(), c.readFields); err != nil {
+		if err := wire.Decode(r.Bytes(), c.checkpoint().readFields); err != nil {
 			r.Fail(err.Error())
-		} else if c.version < 2 {
+		} else if !c.has(ruleMembership) {
 			r.Fail("missing cluster version")
 		}
 	}
@@ -167,21 +172,21 @@ func Decode(b []byte) (*Catalog, error) {
 	return c, nil
 }
 
-func (c *Catalog) readNode(r *reader) {
+func (cp checkpoint) readNode(r *reader) {
 	p := r.peer()
-	if r.Failed() || c.nodes[p.Node] != nil || p.Node < 1 {
+	if r.Failed() || cp.nodes[p.Node] != nil || p.Node < 1 {
 		r.Fail("duplicate or invalid node ID")
 		return
 	}
-	n := c.addNode(p.Node)
+	n := cp.addNode(p.Node)
 	n.Peer, n.alive, n.leaving = p, r.bool(), r.bool()
 	n.rack, n.addresses, n.revision = r.Text(), r.addresses(), core.Revision(r.Int())
 	if n.alive {
-		c.alive++
+		cp.alive++
 	}
 }
 
-func (c *Catalog) readStream(r *reader, version byte) {
+func (cp checkpoint) readStream(r *reader, version byte) {
 	s := &core.Stream{ID: core.StreamID(r.Uint())}
 	s.Definition = r.definition()
 	s.Created, s.Revision = core.Revision(r.Int()), core.Revision(r.Int())
@@ -189,13 +194,13 @@ func (c *Catalog) readStream(r *reader, version byte) {
 	s.Gen, s.Epoch = core.Generation(r.uint32()), core.Epoch(r.int32())
 	s.Leader, s.Members = core.NodeID(r.int32()), r.members()
 	st := &stream{Stream: s, lead: core.DiskID(r.Uint()), first: r.members(), to: r.nodes()}
-	s.Home = c.disks[st.lead]
+	s.Home = cp.disks[st.lead]
 	st.setFirst(st.first)
 	switch {
 	case version > 1:
 		s.From = r.nodes()
 	case st.to != nil:
-		s.From = nodesOf(s.Members)
+		s.From = core.NodesOf(s.Members)
 	}
 	s.To = slices.Clone(st.to)
 	if s.Changing = r.bool(); s.Changing {
@@ -210,19 +215,19 @@ func (c *Catalog) readStream(r *reader, version byte) {
 			told{disk: core.DiskID(r.Uint()), epoch: core.Epoch(r.int32()), index: core.Index(r.Int())})
 	}
 	if !r.Failed() {
-		if why := c.wrong(st); why != "" {
+		if why := cp.wrong(st); why != "" {
 			r.Fail(fmt.Sprintf("stream %q (ID %d): %s", st.Name, st.ID, why))
 			return
 		}
-		c.addStream(st)
+		cp.addStream(st)
 	}
 }
 
 // wrong says what about a decoded stream cannot be; "" where it can.
-func (c *Catalog) wrong(st *stream) string {
-	_, named := c.names.Get(st.Name)
+func (cp checkpoint) wrong(st *stream) string {
+	_, named := cp.names.Get(st.Name)
 	switch {
-	case c.streams[st.ID] != nil || st.ID != core.CatalogStream && (named || st.Name == ""):
+	case cp.streams[st.ID] != nil || st.ID != core.CatalogStream && (named || st.Name == ""):
 		return "duplicate or unnamed stream"
 	case st.Policy.Mode() == "" || st.Changing && st.want.Mode() == "":
 		return "unsupported replication policy"
@@ -230,20 +235,20 @@ func (c *Catalog) wrong(st *stream) string {
 		return fmt.Sprintf("a leader is assigned (node %d, disk %d), but Raft elects its own leader", st.Leader, st.lead)
 	case !st.Policy.Raft() && (st.member(st.lead) < 0 || st.InSyncCount() == 0):
 		return fmt.Sprintf("expected a replica on the leader's disk %d and at least one in-sync replica (found %d in sync)", st.lead, st.InSyncCount())
-	case st.Leader != 0 && st.Leader != c.disks[st.lead]:
-		return fmt.Sprintf("the leader is node %d, but the leader replica is on node %d", st.Leader, c.disks[st.lead])
+	case st.Leader != 0 && st.Leader != cp.disks[st.lead]:
+		return fmt.Sprintf("the leader is node %d, but the leader replica is on node %d", st.Leader, cp.disks[st.lead])
 	case len(st.Members) == 0 || len(st.to) > copiesMax:
 		return fmt.Sprintf("invalid replica count %d (%d reassignment targets)", len(st.Members), len(st.to))
 	case (st.to == nil) != (st.From == nil):
 		return fmt.Sprintf("incomplete reassignment: source nodes %v, target nodes %v", st.From, st.to)
 	}
 	for _, m := range st.Members {
-		if c.nodes[m.Node] == nil || c.disks[m.Disk] != m.Node {
+		if cp.nodes[m.Node] == nil || cp.disks[m.Disk] != m.Node {
 			return fmt.Sprintf("the replica on node %d refers to unknown disk %d", m.Node, m.Disk)
 		}
 	}
 	for _, id := range slices.Concat(st.to, st.From, st.At) {
-		if c.nodes[id] == nil {
+		if cp.nodes[id] == nil {
 			return fmt.Sprintf("placement refers to unknown node %d", id)
 		}
 	}
@@ -260,27 +265,27 @@ func (c *Catalog) wrong(st *stream) string {
 	return ""
 }
 
-func (c *Catalog) readDocument(r *reader) {
+func (cp checkpoint) readDocument(r *reader) {
 	d := &core.Document{Key: r.Text(), Value: r.Bytes()}
 	d.Revision, d.Owner = core.Revision(r.Int()), r.owner()
 	if d.Value == nil {
 		d.Value = []byte{}
 	}
-	if _, twice := c.documents.Get(d.Key); twice || d.Key == "" {
+	if _, twice := cp.documents.Get(d.Key); twice || d.Key == "" {
 		r.Fail("duplicate or empty metadata key")
 		return
 	}
-	c.documents.Put(d.Key, d)
-	c.changed.documents[d.Key] = *d
+	cp.documents.Put(d.Key, d)
+	cp.changed.documents[d.Key] = *d
 	if d.Owner != (core.Owner{}) {
-		c.belongings(d.Owner).documents[d.Key] = struct{}{}
+		cp.belongings(d.Owner).documents[d.Key] = struct{}{}
 	}
 }
 
 // Replace says that c, newly decoded, takes the place of old: what old had and c
 // has not counts as gone.
 func (c *Catalog) Replace(old *Catalog) {
-	c.knows = old.knows
+	c.changed.gone = append(c.changed.gone, old.changed.gone...)
 	for _, id := range old.ids.list() {
 		if c.streams[id] == nil {
 			c.changed.gone = append(c.changed.gone, old.streams[id].Stream)

@@ -28,7 +28,7 @@ const (
 	kindVote
 )
 
-// The kinds that came with cluster version 2: see later.go.
+// The kinds with numbered fields; see later.go.
 const (
 	kindRaise        kind = 32
 	kindRegisterRun  kind = 33
@@ -36,14 +36,14 @@ const (
 	kindRemove       kind = 35
 	kindRename       kind = 39
 	kindArrange      kind = 40
-	kindTimeout      kind = 50  // from cluster version 6 on
-	kindLinkedPut    kind = 60  // from cluster version 7 on
-	kindRepairDelay  kind = 70  // from cluster version 10 on
-	kindSuspend      kind = 80  // from cluster version 13 on
-	kindPartial      kind = 90  // from cluster version 14 on
-	kindReportLogs   kind = 110 // from cluster version 15 on
-	kindUpdateInSync kind = 111 // from cluster version 15 on
-	kindLosses       kind = 120 // from cluster version 15 on
+	kindTimeout      kind = 50
+	kindLinkedPut    kind = 60
+	kindRepairDelay  kind = 70
+	kindSuspend      kind = 80
+	kindPartial      kind = 90
+	kindReportLogs   kind = 110
+	kindUpdateInSync kind = 111
+	kindLosses       kind = 120
 )
 
 // usualCommandBytes is enough for a binding or a queue.
@@ -61,10 +61,10 @@ func Put(by core.Peer, cs []core.Change) []byte {
 	for i := range cs {
 		w.change(&cs[i])
 	}
-	if UsesLinks(cs) {
+	if usesLinks(cs) {
 		return linked(w.b, cs)
 	}
-	if Renames(cs) {
+	if renames(cs) {
 		return rename(w.b, cs)
 	}
 	return w.b
@@ -79,29 +79,11 @@ type Registration struct {
 	Damaged   []core.StreamID   // streams of which its disk lacks what was flushed
 	Unflushed []core.StreamID   // other streams that may have lost writes; encoded as the end of Damaged
 
-	// With RegisterRun alone.
 	Newest   int    // the newest cluster version that its program knows
 	Release  string // of its program
 	Runs     core.DiskRuns
 	Witness  bool // it votes, and keeps no messages
-	Itemized bool // streams that are neither Damaged nor Unflushed are complete; ignored before core.EligibleVersion
-}
-
-// Register begins a run of a node: an older run of it is over. A node that is not
-// known joins; a disk that is not known replaces the node's disk, where the run on
-// that one is fenced.
-func Register(p core.Peer, r Registration) []byte {
-	w := begin(kindRegister)
-	w.peer(p)
-	w.string(r.Rack)
-	w.addresses(r.Addresses)
-	w.bool(r.Clean)
-	w.bool(r.SameBoot)
-	w.uint(uint64(len(r.Damaged) + len(r.Unflushed)))
-	for _, id := range slices.Concat(r.Damaged, r.Unflushed) {
-		w.uint(uint64(id))
-	}
-	return w.b
+	Itemized bool // streams that are neither Damaged nor Unflushed are complete
 }
 
 // registers says whose run an entry of the catalog's log begins, if it is a Register.
@@ -175,24 +157,8 @@ type InSyncChange struct {
 	Disk   core.DiskID
 	Add    bool
 
-	// With UpdateInSync alone.
 	Process  core.Incarnation // unless it is 0, the change is refused if another process runs on Disk
 	Conflict bool             // see replica.InSyncChange
-}
-
-// InSync changes in-sync sets, of many streams in one entry. An item is refused
-// alone, where its stream has moved on; Result.IDs names the refused items' streams.
-func InSync(cs []InSyncChange) []byte {
-	w := begin(kindInSync)
-	w.uint(uint64(len(cs)))
-	for _, c := range cs {
-		w.uint(uint64(c.Stream))
-		w.uint(uint64(c.Gen))
-		w.int(int64(c.Epoch))
-		w.uint(uint64(c.Disk))
-		w.bool(c.Add)
-	}
-	return w.b
 }
 
 // Move puts a stream's copies on other nodes, the preferred leader first.
@@ -209,20 +175,6 @@ type LogEnd struct {
 	Epoch  core.Epoch
 	Index  core.Index
 	LogDetails
-}
-
-// Report says where copies on one disk end, of streams in Catalog.Asked: of which
-// every copy that counts may lack something.
-func Report(by core.Peer, ends []LogEnd) []byte {
-	w := begin(kindReport)
-	w.peer(by)
-	w.uint(uint64(len(ends)))
-	for _, e := range ends {
-		w.uint(uint64(e.Stream))
-		w.int(int64(e.Epoch))
-		w.int(int64(e.Index))
-	}
-	return w.b
 }
 
 // Decide is an operator's word: the copy on that disk leads, whatever is lost.

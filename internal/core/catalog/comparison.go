@@ -9,7 +9,7 @@ import (
 	"trine/internal/core/wire"
 )
 
-// LogDetails is the part of a LogEnd that requires core.EligibleVersion.
+// LogDetails is the part of a LogEnd that a comparison keeps in addition to the end of the log.
 type LogDetails struct {
 	Earlier  []replica.EpochEnd // where the log's earlier epochs end, newest first, down to that of its checkpoint
 	Impaired bool               // the replica is corrupt, or has not written its whole log
@@ -40,20 +40,17 @@ func (r *logReport) fields(w *wire.Coder) {
 	})
 }
 
-// ReportLogs is Report with LogDetails. It requires core.EligibleVersion.
+// ReportLogs returns the command that reports where the logs on one disk end, for the streams in Catalog.Asked.
 func ReportLogs(by core.Peer, ends []LogEnd) []byte {
 	return later(kindReportLogs, (&logReport{by, ends}).fields)
 }
 
-func (c *Catalog) applyReportLogs(in *reader) Result {
+func (el elections) applyReportLogs(in *reader) Result {
 	var r logReport
 	if !in.fields(r.fields) {
 		return in.invalid()
 	}
-	if c.version < core.EligibleVersion {
-		return refused(core.Invalid, "", "%s", core.NeedsVersion("", core.EligibleVersion).Detail)
-	}
-	return c.report(r.by, r.ends)
+	return el.report(r.by, r.ends)
 }
 
 func compareEnds(a, b told) int {
@@ -91,12 +88,12 @@ func (c *Catalog) bestRunning(st *stream) core.NodeID {
 }
 
 // compareLogs elects a leader for a stream with doubtful replicas, once no missing report can prevent a loss.
-func (c *Catalog) compareLogs(st *stream) {
+func (el elections) compareLogs(st *stream) {
 	lossless := st.hasCompleteLog()
 	for _, m := range st.Members {
-		home := !st.elects() && m.Disk == st.lead
+		home := !st.Elects() && m.Disk == st.lead
 		awaited := home || !lossless && st.ReceivedAll(m) && st.Policy.Election != core.ElectAny
-		if c.asks(st, m.Disk) || awaited && !c.standing(m.Disk) {
+		if el.asks(st, m.Disk) || awaited && !el.standing(m.Disk) {
 			return
 		}
 	}
@@ -105,14 +102,14 @@ func (c *Catalog) compareLogs(st *stream) {
 	}
 	best := st.bestLog(lossless)
 	equals := st.equalLogs(best)
-	c.enterInSync(st, equals...)
-	leader := c.preferredAmong(st, equals)
+	el.enterInSync(st, equals...)
+	leader := el.preferredAmong(st, equals)
 	if !lossless {
-		c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: leader, Epoch: best.epoch, Index: best.index,
+		el.changed.losses = append(el.changed.losses, Loss{Stream: st.ID, Disk: leader, Epoch: best.epoch, Index: best.index,
 			Cause: core.LossAllReplicas})
-		c.truncatedByElection(st)
+		el.truncatedByElection(st)
 	}
-	c.resumeUnder(st, leader)
+	el.resumeUnder(st, leader)
 }
 
 // bestLog returns the longest log among the replicas that received every committed entry, or one that extends it. The
@@ -146,8 +143,8 @@ func (st *stream) equalLogs(best told) (disks []core.DiskID) {
 }
 
 // preferredAmong returns the replica that an ordinary election would choose, if it is one of the given ones.
-func (c *Catalog) preferredAmong(st *stream, disks []core.DiskID) core.DiskID {
-	if d := c.candidate(st); slices.Contains(disks, d) {
+func (el elections) preferredAmong(st *stream, disks []core.DiskID) core.DiskID {
+	if d := el.candidate(st); slices.Contains(disks, d) {
 		return d
 	}
 	return disks[0]

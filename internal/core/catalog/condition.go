@@ -32,22 +32,17 @@ func encodeSettings(a *core.Alteration) []byte {
 	return w.b
 }
 
-// HasConditions reports whether changes require core.ConditionsVersion.
-func HasConditions(cs []core.Change) bool {
-	return slices.ContainsFunc(cs, func(ch core.Change) bool { return ch.If != nil })
-}
-
 // checkCondition compares a condition with the state before the Put that contains it.
-func (c *Catalog) checkCondition(key string, cond *core.Condition) Result {
-	if c.version < core.ConditionsVersion {
-		return refused(core.Invalid, key, "%s", core.NeedsVersion("", core.ConditionsVersion).Detail)
+func (up updates) checkCondition(key string, cond *core.Condition) Result {
+	if !up.has(ruleConditions) {
+		return tooEarly(key, int(ruleConditions))
 	}
 	var s *core.Stream
 	var documents []core.Document
 	if cond.Stream {
-		s = c.ByName(key)
+		s = up.ByName(key)
 	} else {
-		documents = c.Documents(key)
+		documents = up.Documents(key)
 	}
 	if !Satisfies(cond, s, documents) {
 		return refused(core.Conflict, key, "concurrent modification; retry")

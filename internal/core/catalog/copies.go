@@ -85,16 +85,16 @@ func (c *Catalog) place(st *stream, ms []core.Member) {
 		if !slices.ContainsFunc(ms, func(o core.Member) bool { return o.Disk == m.Disk }) {
 			c.diskSet(m.Disk).remove(st.ID)
 			st.forget(m.Disk)
-			c.unmarkPartial(st, m.Disk)
+			c.moves().unmarkPartial(st, m.Disk)
 		}
 	}
 	for _, m := range ms {
 		c.diskSet(m.Disk).add(st.ID)
 	}
-	c.trackNewReplicas(st, ms)
+	c.moves().trackNewReplicas(st, ms)
 	s.Members = ms
-	c.pruneEligible(st)
-	c.witness(st)
+	c.elections().pruneEligible(st)
+	c.placement().witness(st)
 	c.countFirst(st, 1)
 	c.indexShort(st)
 	c.indexWaiting(st)
@@ -119,7 +119,7 @@ func (c *Catalog) countFirst(st *stream, by int) {
 	}
 	n := c.nodes[st.Members[0].Node]
 	n.firsts += by
-	if len(st.Members) > 1 && st.elects() {
+	if len(st.Members) > 1 && st.Elects() {
 		if n.successors == nil {
 			n.successors = map[core.NodeID]int{}
 		}
@@ -127,17 +127,14 @@ func (c *Catalog) countFirst(st *stream, by int) {
 	}
 }
 
-// elects reports whether another replica takes over when the leader fails.
-func (st *stream) elects() bool { return st.Policy.Election != core.ElectNone }
-
 // setPolicy changes a stream's policy, and the counts that depend on it.
 func (c *Catalog) setPolicy(st *stream, p core.Policy) {
 	c.countFirst(st, -1)
 	if st.Policy.Commit == core.CommitLeader && p.Commit != core.CommitLeader { // only the leader has its last commits
-		c.allowTruncation(st, st.nextEpoch())
+		c.elections().allowTruncation(st, st.nextEpoch())
 	}
 	c.edit(st).Policy = p
-	c.pruneEligible(st)
+	c.elections().pruneEligible(st)
 	c.countFirst(st, 1)
 }
 
@@ -150,7 +147,7 @@ func (c *Catalog) indexShort(st *stream) {
 func (c *Catalog) indexWaiting(st *stream) {
 	comparing := len(st.doubt) > 0
 	c.waiting.set(st.ID, comparing)
-	if !comparing && c.version >= core.EligibleVersion {
+	if !comparing && c.has(ruleEligibleLeaders) {
 		st.told = nil // the logs can change again
 	}
 	c.publishComparison(st)
@@ -190,10 +187,6 @@ func (c *Catalog) leads(st *stream, d core.DiskID) {
 // member gives a disk's place among the members, -1 where it has none.
 func (st *stream) member(d core.DiskID) int {
 	return slices.IndexFunc(st.Members, func(m core.Member) bool { return m.Disk == d })
-}
-
-func (st *stream) memberOn(n core.NodeID) int {
-	return slices.IndexFunc(st.Members, func(m core.Member) bool { return m.Node == n })
 }
 
 func (st *stream) inSync(d core.DiskID) bool {

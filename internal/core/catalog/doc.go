@@ -2,7 +2,9 @@
 // their disks, the streams with their replicas and leaders, and the key-value documents of the front ends. Package
 // shard applies the same commands in the same order on every node, so all nodes have an identical [Catalog].
 //
-// Start with command.go, which encodes the commands, and [Catalog.Apply]. Replica placement begins in plan.go.
+// Start with command.go, which encodes the commands, and [Catalog.Apply]. Catalog has the state, its indexes and the
+// queries. The types membership, updates, elections, moves and placement each apply the commands of one subject.
+// replay.go has the rules of earlier cluster versions.
 //
 // # Encoding
 //
@@ -15,7 +17,7 @@
 //	n  {disk node}                                             every disk that ever registered
 //	n  {stream: definition, members, epochs, pending state}    sorted by ID
 //	n  {document}                                              sorted by key
-//	numbered fields (later.go)                                 from cluster version 2
+//	numbered fields (later.go)
 //
 // # Leaders of leader-follower streams
 //
@@ -42,8 +44,8 @@
 // A replica is doubtful if its disk reports it as corrupt, or if it may have lost unflushed writes in an unclean
 // shutdown. If other replicas are in sync, the doubtful one leaves the set. Otherwise the running replicas report the
 // ends of their logs (Asked). Unless one of them is known to be complete, the stream also waits for every replica that
-// received all committed entries. The longest log then leads (comparison.go; doubt.go has the rules before cluster
-// version 15). Followers discard committed entries only after an election that recorded a loss (protection.go).
+// received all committed entries. The longest log then leads (comparison.go).
+// Followers discard committed entries only after an election that recorded a loss (protection.go).
 //
 // A Suspend has the same effect on leaders and in-sync sets as a Fence. It differs in what the process keeps
 // (suspension.go).
@@ -56,23 +58,17 @@
 //
 // # Placement
 //
-// Each step of a plan evens out the load between two nodes (plan.go, balance.go). Its command lists the chosen nodes, so
-// a later release can change the algorithm without changing how commands are applied. The priorities are, in order:
-//
-//   - Spread the replicas and voters over zones (voters.go, repair.go).
-//   - Spread the partitions of each topic over the nodes (spread.go). Streams named NAME/NUMBER count as one topic.
-//   - Balance the total numbers of replicas and leaders.
+// A new stream gets its nodes from growth.go, which spreads its replicas over zones, and the partitions of a topic over the
+// nodes. Streams named NAME/NUMBER count as one topic. Package planner decides all later moves, from a [View].
 //
 // The second member of a stream is the preferred successor of its leader. Streams get different successors, so that a
-// failed node's load is spread over the cluster (successors.go).
+// failed node's load is spread over the cluster.
 //
 // With two sites and a witness, a Raft group with 3 or 5 replicas gets an extra one, so that neither site has a majority
 // by itself (core.Layout).
 //
 // Apply does not check whether a membership change is safe. The proposing node must therefore reject any change that
 // would leave a stream without a live replica (preview.go).
-//
-// Automatic repair (autorepairplan.go) chooses the replacement node with the planner of plan.go.
 //
 // # Terms
 //

@@ -42,7 +42,7 @@ func (d *draft) becomes(name string, s drafted) {
 func (d *draft) check(ch *core.Change) Result {
 	switch {
 	case ch.If != nil:
-		return d.c.checkCondition(ch.Key, ch.If)
+		return d.c.updates().checkCondition(ch.Key, ch.If)
 	case ch.Define != nil:
 		return d.define(ch.Define)
 	case ch.Stream != "":
@@ -96,19 +96,19 @@ func (d *draft) define(def *core.Definition) Result {
 		res.IDs = []core.StreamID{s.id}
 		return res
 	}
-	if res := d.c.checkPolicy(def.Name, def.Policy, true); res.Kind != core.OK {
+	if res := d.c.updates().checkPolicy(def.Name, def.Policy, true); res.Kind != core.OK {
 		return res
 	}
-	if res := d.c.checkNodes(def.Name, def.At); res.Kind != core.OK {
+	if res := d.c.moves().checkNodes(def.Name, def.At); res.Kind != core.OK {
 		return res
 	}
-	if res := d.c.checkZones(def.Name, def.Policy, def.At, def.Policy.Copies); res.Kind != core.OK {
+	if res := d.c.moves().checkZones(def.Name, def.Policy, def.At, def.Policy.Copies); res.Kind != core.OK {
 		return res
 	}
-	if !d.c.canPlace(def) {
+	if !d.c.placement().canPlace(def) {
 		return refused(core.Unavailable, def.Name, "no eligible node is available to host a replica")
 	}
-	if d.c.beginsAlone(def) {
+	if d.c.placement().beginsAlone(def) {
 		return refused(core.Unavailable, def.Name, noSecondReplica)
 	}
 	if res := checkRole(def.Name, &core.RoleChange{Role: def.Role}); res.Kind != core.OK {
@@ -137,19 +137,19 @@ func (d *draft) stands(ch *core.Change) Result {
 		}
 		name = ch.To
 	}
-	if res := d.c.checkAlteration(ch, s.policy); res.Kind != core.OK {
+	if res := d.c.updates().checkAlteration(ch, s.policy); res.Kind != core.OK {
 		return res
 	}
 	if p := ch.Alter.Policy; p != nil {
 		switch {
 		case s.changing && p.Raft() == s.policy.Raft():
 			return refused(core.Conflict, ch.Stream, "a replication mode change is in progress")
-		case p.Raft() != s.policy.Raft() && d.c.conflictPreventsModeChange(s.id):
+		case p.Raft() != s.policy.Raft() && d.c.elections().conflictPreventsModeChange(s.id):
 			return refused(core.Invalid, ch.Stream, "a replica has acknowledged messages that the leader lacks; "+
 				"choose one with `trine stream elect` before you change the mode")
 		case p.Raft() != s.policy.Raft():
-			enforced := d.c.version >= modeChangeKeepsMinimumFrom && !ch.Copied // a link must be able to follow
-			if res := d.c.checkInitialVoters(s.id, *p); res.Kind != core.OK && enforced {
+			enforced := d.c.has(ruleSafeModeChanges) && !ch.Copied // a link must be able to follow
+			if res := d.c.updates().checkInitialVoters(s.id, *p); res.Kind != core.OK && enforced {
 				return res
 			}
 			s.changing = true
@@ -164,5 +164,5 @@ func (d *draft) stands(ch *core.Change) Result {
 	if ch.Alter.At == nil {
 		return Result{}
 	}
-	return d.c.checkMove(ch.Stream, ch.Alter.At)
+	return d.c.moves().checkMove(ch.Stream, ch.Alter.At)
 }

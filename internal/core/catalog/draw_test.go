@@ -6,6 +6,7 @@ import (
 	"pgregory.net/rapid"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 // The generators below produce random commands that are often valid for the current catalog.
@@ -18,9 +19,9 @@ func (w *world) draw(t *rapid.T) []byte {
 		p := w.drawRun(t)
 		return Remove(core.Removal{Node: p.Node, Force: rapid.Bool().Draw(t, "force"), Run: p})
 	case 28:
-		a, _ := w.a.Plan(planning(w.a))
+		a, _ := planner.Plan(w.a.View(), planning(w.a))
 		if s := w.drawStream(t); len(a.Moves) == 0 {
-			a.Moves = []Relocation{{Stream: s.ID, Revision: s.Revision, To: drawNodes(t, 1)}}
+			a.Moves = []core.Relocation{{Stream: s.ID, Revision: s.Revision, To: drawNodes(t, 1)}}
 		}
 		return Arrange(a)
 	case 0, 1, 2, 3:

@@ -13,36 +13,36 @@ import (
 // every committed entry until the set has reached the minimum again, and remains eligible to lead.
 
 // leaveInSync removes the member at an index from the in-sync set.
-func (c *Catalog) leaveInSync(st *stream, i int) {
-	s := c.edit(st)
+func (el elections) leaveInSync(st *stream, i int) {
+	s := el.edit(st)
 	s.Members[i].InSync = false
-	if c.version >= core.EligibleVersion && s.BelowMinInSync() {
+	if el.has(ruleEligibleLeaders) && s.BelowMinInSync() {
 		s.Eligible = append(slices.Clone(s.Eligible), s.Members[i].Disk)
 	}
 }
 
 // distrustEligible records that an eligible replica may have lost entries. It ignores other replicas.
-func (c *Catalog) distrustEligible(st *stream, d core.DiskID) {
+func (el elections) distrustEligible(st *stream, d core.DiskID) {
 	if st.IsEligible(d) {
-		s := c.edit(st)
+		s := el.edit(st)
 		s.Eligible = withoutDisks(s.Eligible, func(o core.DiskID) bool { return o == d })
 		s.LastKnownEligible = append(slices.Clone(s.LastKnownEligible), d)
 	}
 }
 
 // pruneEligible must follow every change of the members or the policy, and every addition to the in-sync set.
-func (c *Catalog) pruneEligible(st *stream) {
+func (el elections) pruneEligible(st *stream) {
 	if len(st.Eligible)+len(st.LastKnownEligible) == 0 {
 		return
 	}
 	mayCommit := !st.BelowMinInSync() && len(st.doubt) == 0
 	obsolete := func(d core.DiskID) bool { return mayCommit || st.member(d) < 0 || st.inSync(d) }
-	s := c.edit(st)
+	s := el.edit(st)
 	s.Eligible, s.LastKnownEligible = withoutDisks(s.Eligible, obsolete), withoutDisks(s.LastKnownEligible, obsolete)
 }
 
-func (c *Catalog) clearEligible(st *stream) {
-	s := c.edit(st)
+func (el elections) clearEligible(st *stream) {
+	s := el.edit(st)
 	s.Eligible, s.LastKnownEligible = nil, nil
 }
 
@@ -57,8 +57,8 @@ func withoutDisks(disks []core.DiskID, remove func(core.DiskID) bool) (kept []co
 }
 
 // firstRunning returns the first of some disks whose node is alive, or 0.
-func (c *Catalog) firstRunning(disks []core.DiskID) core.DiskID {
-	if i := slices.IndexFunc(disks, c.standing); i >= 0 {
+func (el elections) firstRunning(disks []core.DiskID) core.DiskID {
+	if i := slices.IndexFunc(disks, el.standing); i >= 0 {
 		return disks[i]
 	}
 	return 0
@@ -66,32 +66,32 @@ func (c *Catalog) firstRunning(disks []core.DiskID) core.DiskID {
 
 // enterInSync adds replicas that have every committed entry to the in-sync set of a stream that is about to begin a new
 // epoch. They replace the members that are down or doubtful.
-func (c *Catalog) enterInSync(st *stream, disks ...core.DiskID) {
-	s := c.edit(st)
+func (el elections) enterInSync(st *stream, disks ...core.DiskID) {
+	s := el.edit(st)
 	for i := range s.Members {
 		switch m := &s.Members[i]; {
 		case slices.Contains(disks, m.Disk):
 			m.InSync = true
 		case !m.InSync:
-		case !c.bound(m.Disk):
+		case !el.bound(m.Disk):
 			m.InSync = false
 		case slices.Contains(st.doubt, m.Disk):
 			m.InSync, s.LastKnownEligible = false, append(slices.Clone(s.LastKnownEligible), m.Disk)
-		case !c.standing(m.Disk):
+		case !el.standing(m.Disk):
 			m.InSync, s.Eligible = false, append(slices.Clone(s.Eligible), m.Disk)
 		}
 	}
 	st.doubt, st.told = nil, nil
 	members := slices.Clone(s.Members)
 	for i := range members {
-		members[i].Disk = c.nodes[members[i].Node].Disk
+		members[i].Disk = el.nodes[members[i].Node].Disk
 	}
-	c.place(st, members)
+	el.place(st, members)
 }
 
 // replaceLastInSync must precede the permanent removal of a replica. If that is the last one in sync, an eligible one
 // joins the set, so that the stream can continue without an operator.
-func (c *Catalog) replaceLastInSync(st *stream, gone core.DiskID) {
+func (el elections) replaceLastInSync(st *stream, gone core.DiskID) {
 	successors, doubtful := st.Eligible, len(st.Eligible) == 0
 	if doubtful {
 		successors = st.LastKnownEligible
@@ -99,14 +99,14 @@ func (c *Catalog) replaceLastInSync(st *stream, gone core.DiskID) {
 	if len(successors) == 0 || !st.inSync(gone) || st.InSyncCount() > 1 {
 		return
 	}
-	d := cmp.Or(c.firstRunning(successors), successors[0])
-	c.edit(st).Members[st.member(d)].InSync = true
+	d := cmp.Or(el.firstRunning(successors), successors[0])
+	el.edit(st).Members[st.member(d)].InSync = true
 	if doubtful {
 		st.doubt = append(st.doubt, d)
 	}
 }
 
-// electionState is what a checkpoint has about the elections of a stream from core.EligibleVersion on.
+// electionState is what a checkpoint has about the elections of a stream.
 type electionState struct {
 	id                  core.StreamID
 	eligible, lastKnown []core.DiskID
@@ -123,8 +123,8 @@ func (s *electionState) fields(w *wire.Coder) {
 	wire.List(w, 6, &s.reports, (*LogDetails).fields)
 }
 
-func (c *Catalog) electionFields(w *wire.Coder, n wire.Number, streams []*stream) {
-	if c.version < core.EligibleVersion {
+func (cp checkpoint) electionFields(w *wire.Coder, n wire.Number, streams []*stream) {
+	if !cp.has(ruleEligibleLeaders) {
 		return
 	}
 	var all []electionState
@@ -143,7 +143,7 @@ func (c *Catalog) electionFields(w *wire.Coder, n wire.Number, streams []*stream
 		return
 	}
 	for _, s := range all {
-		st := c.streams[s.id]
+		st := cp.streams[s.id]
 		unknown := func(d core.DiskID) bool { return st.member(d) < 0 }
 		if st == nil || len(s.reports) != len(st.told) || slices.ContainsFunc(slices.Concat(s.eligible, s.lastKnown), unknown) {
 			w.Fail(fmt.Errorf("the election state of stream %d does not match its replicas", s.id))
@@ -153,6 +153,6 @@ func (c *Catalog) electionFields(w *wire.Coder, n wire.Number, streams []*stream
 		for i := range st.told {
 			st.told[i].LogDetails = s.reports[i]
 		}
-		c.publishComparison(st)
+		cp.publishComparison(st)
 	}
 }

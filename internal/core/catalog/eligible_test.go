@@ -8,7 +8,7 @@ import (
 	"trine/internal/core/replica"
 )
 
-// electionCluster is a truncationCluster at core.EligibleVersion. Node n has the disk 16*n.
+// electionCluster is a truncationCluster at int(ruleEligibleLeaders). Node n has the disk 16*n.
 type electionCluster struct{ *truncationCluster }
 
 func (e electionCluster) stream() *core.Stream { return e.c.ByName("s") }
@@ -135,7 +135,7 @@ func TestElectionsKeepCommittedEntries(t *testing.T) {
 			steps: func(e electionCluster) { e.reportConflictOfNode3(); e.apply(Decide("s", 16)) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			e := electionCluster{newTruncationCluster(t, core.EligibleVersion, core.Definition{Policy: c.policy})}
+			e := electionCluster{newTruncationCluster(t, int(ruleEligibleLeaders), core.Definition{Policy: c.policy})}
 			c.steps(e)
 			e.c = again(t, e.c)
 			s := e.stream()
@@ -148,7 +148,7 @@ func TestElectionsKeepCommittedEntries(t *testing.T) {
 					eligible = append(eligible, m.Node)
 				}
 			}
-			if s.Leader != c.leader || !slices.Equal(inSync, c.inSync) || !slices.Equal(eligible, c.eligible) {
+			if s.Leader != c.leader || !slices.Equal(inSync, c.elections().inSync) || !slices.Equal(eligible, c.eligible) {
 				t.Errorf("got %s, want the leader %d, %v in sync and %v eligible", e.c.DescribeStream(s.ID), c.leader, c.inSync, c.eligible)
 			}
 			if got := s.Awaited(func(m core.Member) bool { return e.c.standing(m.Disk) }); !slices.Equal(got, c.awaited) {
@@ -162,32 +162,32 @@ func TestElectionsKeepCommittedEntries(t *testing.T) {
 }
 
 func TestEarlierClusterVersionsDistrustUnflushedReplicasAndRecordNoEligibleOnes(t *testing.T) {
-	e := electionCluster{newTruncationCluster(t, core.EligibleVersion-1, core.Definition{Policy: core.InSync(2, 2, core.FlushEach)})}
+	e := electionCluster{newTruncationCluster(t, int(ruleEligibleLeaders)-1, core.Definition{Policy: core.InSync(2, 2, core.FlushEach)})}
 	e.returnDoubtful(1)
 	s := e.stream()
 	if s.Leader != 2 || s.Eligible != nil || s.LastKnownEligible != nil || e.c.ProtectedFrom(s.ID) != 0 {
 		t.Errorf("got %s, protected from epoch %d", e.c.DescribeStream(s.ID), e.c.ProtectedFrom(s.ID))
 	}
 	for n := core.NodeID(1); n <= 3; n++ {
-		mustPut(t, e.c, Supporting(e.peers[n], core.EligibleVersion, ""))
+		mustPut(t, e.c, Supporting(e.peers[n], int(ruleEligibleLeaders), ""))
 	}
-	e.apply(Raise(core.Raise{To: core.EligibleVersion}))
+	e.apply(Raise(core.Raise{To: int(ruleEligibleLeaders)}))
 	if got := e.c.ProtectedFrom(s.ID); got != s.Epoch {
 		t.Errorf("after the upgrade, entries are protected from epoch %d, want %d", got, s.Epoch)
 	}
 }
 
 func TestUpgradeDiscardsReportsOfAnAbandonedComparison(t *testing.T) {
-	e := electionCluster{newTruncationCluster(t, core.EligibleVersion-1, core.Definition{Policy: core.Pair(3, 1, core.FlushLazy)})}
+	e := electionCluster{newTruncationCluster(t, int(ruleEligibleLeaders)-1, core.Definition{Policy: core.Pair(3, 1, core.FlushLazy)})}
 	id := e.stream().ID
 	e.returnDoubtful(1)
 	e.apply(Report(e.peers[3], []LogEnd{{Stream: id, Epoch: 1, Index: 5}}))
 	e.stop(1)
 	e.start(1, 17, Registration{}) // ends the comparison
 	for n := core.NodeID(1); n <= 3; n++ {
-		mustPut(t, e.c, Supporting(e.peers[n], core.EligibleVersion, ""))
+		mustPut(t, e.c, Supporting(e.peers[n], int(ruleEligibleLeaders), ""))
 	}
-	e.apply(Raise(core.Raise{To: core.EligibleVersion}))
+	e.apply(Raise(core.Raise{To: int(ruleEligibleLeaders)}))
 	e.returnDoubtful(2)
 	if !slices.Contains(e.c.Asked(e.peers[3].Disk), id) {
 		t.Errorf("node 3 is not asked for the current end of its log: %s", e.c.DescribeStream(id))

@@ -56,11 +56,11 @@ func (c *Catalog) NewEncoder(prefix []byte) *Encoder {
 			}
 		})
 	}
-	if c.version < 2 {
+	if !c.has(ruleMembership) {
 		return e
 	}
 	var fields []byte
-	for _, group := range c.fields() {
+	for _, group := range c.checkpoint().fields() {
 		e.tasks = append(e.tasks, func(*writer) int {
 			fields = wire.Append(fields, func(w *wire.Coder) { group(w, streams) })
 			return len(streams)

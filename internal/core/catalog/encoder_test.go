@@ -32,7 +32,7 @@ func TestEncoderWorksInSmallPieces(t *testing.T) {
 		calls++
 	}
 	// Each call rounds down, and half of them add one unit.
-	want := len(encoded)/bytesEncodedPerUnit + len(encoded)/bytesCopiedPerUnit + len(c.fields())*count/streamsScannedPerUnit
+	want := len(encoded)/bytesEncodedPerUnit + len(encoded)/bytesCopiedPerUnit + len(c.checkpoint().fields())*count/streamsScannedPerUnit
 	if total < want-calls/2 || total > want+calls/2 || cap(encoded) != len(encoded) {
 		t.Errorf("%d calls did %d units of work, want about %d; %d of %d bytes are used", calls, total, want, len(encoded), cap(encoded))
 	}

@@ -74,7 +74,7 @@ func roundTrip[T any](t *testing.T, fields func(*T, *wire.Coder), want T) {
 }
 
 func TestNumberedFieldsRoundTrip(t *testing.T) {
-	roundTrip(t, (*Arrangement).fields, wiretest.Filled[Arrangement]())
+	roundTrip(t, (*core.Arrangement).fields, wiretest.Filled[core.Arrangement]())
 	roundTrip(t, (*PartialChanges).fields, wiretest.Filled[PartialChanges]())
 	roundTrip(t, (*logReport).fields, logReport{wiretest.Filled[core.Peer](), []LogEnd{wiretest.Filled[LogEnd]()}})
 	roundTrip(t, (*inSyncUpdate).fields, inSyncUpdate{[]InSyncChange{wiretest.Filled[InSyncChange]()}})
@@ -175,16 +175,6 @@ func TestMalformedCommandsAreRefused(t *testing.T) {
 	}
 }
 
-func TestReplacementKeepsTheVersionOfTheProgram(t *testing.T) {
-	old := New(1, []core.Member{{Node: 1, Disk: 16}})
-	old.Knows(1)
-	c := again(t, old)
-	c.Replace(old)
-	if err := Outcome("apply", c.Apply(1, Raise(core.Raise{To: 2}))); core.KindOf(err) != core.Invalid || c.Version() != 1 {
-		t.Errorf("a program that knows only version 1 returns %v and has version %d", err, c.Version())
-	}
-}
-
 func TestInconsistentCheckpointsAreRejected(t *testing.T) {
 	type corruption = func(c *Catalog, led, raft *stream)
 	unknown := []core.NodeID{9}
@@ -250,7 +240,7 @@ func TestCheckpointFieldsMustReferToWhatExists(t *testing.T) {
 	foreign := []*stream{{Stream: &core.Stream{ID: 7, Manual: true, RoleRevision: 1, Witness: core.Member{Disk: 16},
 		Partial: []core.DiskID{16}, Truncations: []core.Truncation{{Epoch: 1}}}}}
 	for want, group := range map[string]int{"witness assignment": 0, "unknown stream 7": 1, "stream 7 is unknown": 2, "truncations": 5, "partial": 6} {
-		fields := wire.Append(nil, func(w *wire.Coder) { c.fields()[group](w, foreign) })
+		fields := wire.Append(nil, func(w *wire.Coder) { c.checkpoint().fields()[group](w, foreign) })
 		if err := wire.Decode(fields, again(t, c).readFields); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
@@ -278,7 +268,7 @@ func TestCheckpointFieldsMustReferToWhatExists(t *testing.T) {
 
 func TestPlainStreamsAddNoNumberedFields(t *testing.T) {
 	c := furnished().a
-	for i, group := range c.fields() {
+	for i, group := range c.checkpoint().fields() {
 		encode := func(streams ...*stream) []byte { return wire.Append(nil, func(w *wire.Coder) { group(w, streams) }) }
 		if got := encode(c.streams[c.ByName("q0").ID]); !bytes.Equal(got, encode()) {
 			t.Errorf("group %d writes %x", i, got)

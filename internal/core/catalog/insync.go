@@ -19,38 +19,24 @@ func (u *inSyncUpdate) fields(w *wire.Coder) {
 	})
 }
 
-// UpdateInSync is InSync with all fields of InSyncChange. It requires core.EligibleVersion.
+// UpdateInSync returns the command that changes the in-sync sets of several streams. A change is refused individually
+// if it is outdated, and Result.IDs then lists its stream.
 func UpdateInSync(cs []InSyncChange) []byte {
 	return later(kindUpdateInSync, (&inSyncUpdate{cs}).fields)
 }
 
-func (c *Catalog) applyUpdateInSync(in *reader) Result {
+func (el elections) applyUpdateInSync(in *reader) Result {
 	var u inSyncUpdate
 	if !in.fields(u.fields) {
 		return in.invalid()
 	}
-	if c.version < core.EligibleVersion {
-		return refused(core.Invalid, "", "%s", core.NeedsVersion("", core.EligibleVersion).Detail)
-	}
-	return c.changeInSync(u.changes)
+	return el.changeInSync(u.changes)
 }
 
-func (c *Catalog) applyInSync(r *reader) Result {
-	cs := make([]InSyncChange, r.Count(5))
-	for i := range cs {
-		cs[i] = InSyncChange{Stream: core.StreamID(r.Uint()), Gen: core.Generation(r.uint32()),
-			Epoch: core.Epoch(r.int32()), Disk: core.DiskID(r.Uint()), Add: r.bool()}
-	}
-	if r.bad() {
-		return r.invalid()
-	}
-	return c.changeInSync(cs)
-}
-
-func (c *Catalog) changeInSync(cs []InSyncChange) Result {
+func (el elections) changeInSync(cs []InSyncChange) Result {
 	var res Result
 	for i := range cs {
-		if !c.inSync(&cs[i]) {
+		if !el.inSync(&cs[i]) {
 			res.IDs = append(res.IDs, cs[i].Stream)
 		}
 	}
@@ -59,19 +45,19 @@ func (c *Catalog) changeInSync(cs []InSyncChange) Result {
 
 // inSync carries out one item: false where the stream has moved on, or the change
 // would leave nobody in sync.
-func (c *Catalog) inSync(ch *InSyncChange) bool {
-	st := c.streams[ch.Stream]
+func (el elections) inSync(ch *InSyncChange) bool {
+	st := el.streams[ch.Stream]
 	if st == nil || st.Gen != ch.Gen {
 		return false
 	}
 	i := st.member(ch.Disk)
 	if i < 0 && st.Witness.Disk == ch.Disk && ch.Disk != 0 {
 		if st.Witness.InSync != ch.Add {
-			c.edit(st).Witness.InSync = ch.Add
+			el.edit(st).Witness.InSync = ch.Add
 		}
 		return true
 	}
-	if i < 0 || ch.Process != 0 && !c.runs(st.Members[i].Node, ch.Process) {
+	if i < 0 || ch.Process != 0 && !el.runs(st.Members[i].Node, ch.Process) {
 		return false
 	}
 	if st.Policy.Raft() {
@@ -83,29 +69,29 @@ func (c *Catalog) inSync(ch *InSyncChange) bool {
 		return false
 	}
 	if ch.Conflict {
-		if c.ProtectedFrom(st.ID) != 0 && c.standing(ch.Disk) {
-			c.resolveConflict(st, st.Members[i])
+		if el.ProtectedFrom(st.ID) != 0 && el.standing(ch.Disk) {
+			el.resolveConflict(st, st.Members[i])
 		}
 		return true
 	}
 	if st.Members[i].InSync == ch.Add {
 		return true
 	}
-	if ch.Add && !c.standing(ch.Disk) || !ch.Add && st.InSyncCount() == 1 {
+	if ch.Add && !el.standing(ch.Disk) || !ch.Add && st.InSyncCount() == 1 {
 		return false
 	}
 	if ch.Add {
-		c.edit(st).Members[i].InSync = true
-		c.trackNewReplicas(st, st.Members)
-		c.pruneEligible(st)
+		el.edit(st).Members[i].InSync = true
+		el.moves().trackNewReplicas(st, st.Members)
+		el.pruneEligible(st)
 	} else {
-		c.leaveInSync(st, i)
+		el.leaveInSync(st, i)
 	}
 	if st.ID == core.CatalogStream {
-		c.changedNodes()
+		el.changedNodes()
 	}
 	if ch.Add {
-		c.arrived(st)
+		el.moves().arrived(st)
 	}
 	return true
 }

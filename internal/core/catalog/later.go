@@ -1,24 +1,19 @@
 package catalog
 
 import (
-	"fmt"
-
 	"trine/internal/core"
 	"trine/internal/core/wire"
 )
 
-// The commands below were added in cluster version 2. None of them is written until the cluster is
-// raised to that version, because nodes of the previous release would skip them and diverge.
-//
-// A new command takes five steps, as raise.go does:
+// A new command takes five steps, as in raise.go:
 //  1. its kind, in command.go;
-//  2. a type with a function `fields` that names its fields by numbers, in a file of its subject;
-//  3. a function that makes the command: return later(kindX, x.fields);
-//  4. a function that carries it out, in laters;
+//  2. a type with a method `fields` that numbers its fields, in a file for its subject;
+//  3. a function that encodes the command: return later(kindX, x.fields);
+//  4. a method that applies it, which apply calls;
 //  5. a line in seeds (fuzz_test.go), and a story in testdata.
 //
-// Who proposes a command looks at Version first and otherwise returns core.NeedsVersion. State that
-// the command leaves behind goes into fields below.
+// Nodes of the previous release would skip a new command and diverge, so its proposer must check the cluster version
+// first, and otherwise return core.NeedsVersion. State that the command leaves behind goes into fields below.
 
 // fields are what a checkpoint of version 3 ends with. Their numbers:
 //
@@ -41,44 +36,44 @@ import (
 //
 // The fields are divided into groups, of which each scans the streams at most once. A group gets all streams in the order
 // of their IDs when it writes, and none when it reads.
-func (c *Catalog) fields() []func(w *wire.Coder, streams []*stream) {
+func (cp checkpoint) fields() []func(w *wire.Coder, streams []*stream) {
 	flag := func(n wire.Number, of func(*stream) *bool) func(*wire.Coder, []*stream) {
-		return func(w *wire.Coder, streams []*stream) { c.streamFlag(w, n, streams, of) }
+		return func(w *wire.Coder, streams []*stream) { cp.streamFlag(w, n, streams, of) }
 	}
 	return []func(*wire.Coder, []*stream){
 		func(w *wire.Coder, streams []*stream) {
-			wire.Int(w, 1, &c.version)
-			c.runFields(w)
-			c.decisions(w, 10)
-			w.Flag(11, &c.uneven)
-			wire.Uints(w, 30, &c.witnesses)
-			c.votesOfWitnesses(w, 31, streams)
+			wire.Int(w, 1, &cp.version)
+			cp.runFields(w)
+			cp.decisions(w, 10)
+			w.Flag(11, &cp.uneven)
+			wire.Uints(w, 30, &cp.witnesses)
+			cp.votesOfWitnesses(w, 31, streams)
 		},
 		flag(50, func(st *stream) *bool { return &st.Manual }),
-		func(w *wire.Coder, streams []*stream) { c.roleFields(w, 60, streams) },
+		func(w *wire.Coder, streams []*stream) { cp.roleFields(w, 60, streams) },
 		flag(70, func(st *stream) *bool { return &st.repairing }),
 		flag(71, func(st *stream) *bool { return &st.reordered }),
-		func(w *wire.Coder, streams []*stream) { c.truncationFields(w, 90, streams) },
+		func(w *wire.Coder, streams []*stream) { cp.truncationFields(w, 90, streams) },
 		func(w *wire.Coder, streams []*stream) {
-			c.markedReplicas(w, 100, streams, func(st *stream) *[]core.DiskID { return &st.Partial })
+			cp.markedReplicas(w, 100, streams, func(st *stream) *[]core.DiskID { return &st.Partial })
 		},
 		func(w *wire.Coder, streams []*stream) {
-			c.streamFlag(w, 101, streams, func(st *stream) *bool { return &st.automatic })
-			nodes(w, 102, &c.returned)
+			cp.streamFlag(w, 101, streams, func(st *stream) *bool { return &st.automatic })
+			nodes(w, 102, &cp.returned)
 		},
 		func(w *wire.Coder, streams []*stream) {
-			read := c.markedReplicas(w, 103, streams, func(st *stream) *[]core.DiskID { return &st.Copying })
+			read := cp.markedReplicas(w, 103, streams, func(st *stream) *[]core.DiskID { return &st.Copying })
 			if w.Reading() {
-				c.copying = read
+				cp.copying = read
 			}
 		},
-		func(w *wire.Coder, streams []*stream) { c.electionFields(w, 110, streams) },
-		func(w *wire.Coder, streams []*stream) { c.lossFields(w, 120, streams) },
+		func(w *wire.Coder, streams []*stream) { cp.electionFields(w, 110, streams) },
+		func(w *wire.Coder, streams []*stream) { cp.lossFields(w, 120, streams) },
 	}
 }
 
-func (c *Catalog) readFields(w *wire.Coder) {
-	for _, group := range c.fields() {
+func (cp checkpoint) readFields(w *wire.Coder) {
+	for _, group := range cp.fields() {
 		group(w, nil)
 	}
 }
@@ -100,40 +95,4 @@ func (r *reader) fields(fields func(*wire.Coder)) bool {
 		r.Fail(err.Error())
 	}
 	return !r.Failed()
-}
-
-// laters has what carries out each command that came with cluster version 2. It reads the whole
-// command before it changes anything.
-var laters = map[kind]func(*Catalog, *reader) Result{
-	kindRegisterRun:  (*Catalog).applyRegisterRun,
-	kindRaise:        (*Catalog).applyRaise,
-	kindRename:       (*Catalog).applyRename,
-	kindDrain:        (*Catalog).applyDrain,
-	kindRemove:       (*Catalog).applyRemove,
-	kindArrange:      (*Catalog).applyArrange,
-	kindTimeout:      (*Catalog).applyTimeout,
-	kindLinkedPut:    (*Catalog).applyLinkedPut,
-	kindRepairDelay:  (*Catalog).applyRepairDelay,
-	kindSuspend:      (*Catalog).applySuspend,
-	kindPartial:      (*Catalog).applyPartial,
-	kindReportLogs:   (*Catalog).applyReportLogs,
-	kindUpdateInSync: (*Catalog).applyUpdateInSync,
-	kindLosses:       (*Catalog).applyLossReport,
-}
-
-// Knows says which cluster versions the program knows; without it, all. What came later is passed
-// over, as the release does that does not know it.
-func (c *Catalog) Knows(version int) { c.knows = version }
-
-// applyLater carries out a command that is not of the first release.
-func (c *Catalog) applyLater(k kind, r *reader) Result {
-	apply := laters[k]
-	if apply == nil || c.knows == 1 {
-		r.Fail(fmt.Sprintf("unknown command type %d", k))
-		return r.invalid()
-	}
-	if k != kindRaise && c.version < 2 {
-		return refused(core.Invalid, "", "%s", core.NeedsVersion("", 2).Detail)
-	}
-	return apply(c, r)
 }

@@ -9,6 +9,11 @@ import (
 	"trine/internal/core/wire"
 )
 
+// lossRecords collects and stores the losses of acknowledged messages.
+type lossRecords struct{ *Catalog }
+
+func (c *Catalog) lossRecords() lossRecords { return lossRecords{c} }
+
 // The command that causes a loss also records it, so no failure can separate the two, and a replay adds nothing.
 
 const (
@@ -25,15 +30,15 @@ type lossState struct {
 }
 
 // noteLoss adds a loss to the current command.
-func (c *Catalog) noteLoss(st *stream, d core.DiskID, cause core.LossCause) {
-	c.changed.losses = append(c.changed.losses, Loss{Stream: st.ID, Disk: d, Cause: cause})
+func (lr lossRecords) noteLoss(st *stream, d core.DiskID, cause core.LossCause) {
+	lr.changed.losses = append(lr.changed.losses, Loss{Stream: st.ID, Disk: d, Cause: cause})
 }
 
 // noteFailover must be called when a replica is elected.
-func (c *Catalog) noteFailover(st *stream, leader core.DiskID) {
+func (el elections) noteFailover(st *stream, leader core.DiskID) {
 	if previous := st.loss.asyncLeader; previous != 0 && previous != leader {
 		st.loss.asyncLeader = 0
-		c.noteLoss(st, leader, core.LossAsyncFailover)
+		el.lossRecords().noteLoss(st, leader, core.LossAsyncFailover)
 	}
 }
 
@@ -55,15 +60,15 @@ func (c *Catalog) LossHistory() core.LossHistory {
 }
 
 // recordLosses stores the losses of one command.
-func (c *Catalog) recordLosses(losses []Loss) {
-	if len(losses) == 0 || c.version < core.LossesVersion {
+func (lr lossRecords) recordLosses(losses []Loss) {
+	if len(losses) == 0 || !lr.has(ruleLosses) {
 		return
 	}
-	history := c.LossHistory()
+	history := lr.LossHistory()
 	before := history.Total
-	c.eachLoss(losses, func(st *stream, l *Loss) {
-		addLoss(&history, st, l.Cause, c.disks[l.Disk])
-		c.edit(st).Losses.Add(l.Cause)
+	lr.eachLoss(losses, func(st *stream, l *Loss) {
+		addLoss(&history, st, l.Cause, lr.disks[l.Disk])
+		lr.edit(st).Losses.Add(l.Cause)
 		switch {
 		case l.Cause.Certain():
 			st.loss.unconfirmed = 0
@@ -74,23 +79,16 @@ func (c *Catalog) recordLosses(losses []Loss) {
 		}
 	})
 	if history.Total != before {
-		c.putDocument(&core.Change{Key: core.LossHistoryKey, Value: history.Encode()})
+		lr.putDocument(&core.Change{Key: core.LossHistoryKey, Value: history.Encode()})
 	}
 }
 
-// Incidents combines losses without storing them, for clusters below core.LossesVersion.
-func (c *Catalog) Incidents(losses []Loss) []core.LossIncident {
-	var history core.LossHistory
-	c.eachLoss(losses, func(st *stream, l *Loss) { addLoss(&history, st, l.Cause, c.disks[l.Disk]) })
-	return history.Incidents
-}
-
 // eachLoss visits the first loss of each stream. It omits following streams, which a link copies again.
-func (c *Catalog) eachLoss(losses []Loss, visit func(*stream, *Loss)) {
+func (lr lossRecords) eachLoss(losses []Loss, visit func(*stream, *Loss)) {
 	seen := make(map[core.StreamID]bool, len(losses))
 	for i := range losses {
 		l := &losses[i]
-		if st := c.streams[l.Stream]; st != nil && st.Role != core.RoleFollowing && !l.damaged && !seen[l.Stream] {
+		if st := lr.streams[l.Stream]; st != nil && st.Role != core.RoleFollowing && !l.damaged && !seen[l.Stream] {
 			seen[l.Stream] = true
 			visit(st, l)
 		}
@@ -101,7 +99,7 @@ func addLoss(h *core.LossHistory, st *stream, cause core.LossCause, node core.No
 	h.Total.Add(cause)
 	incident := openIncident(h, cause, node)
 	incident.Streams++
-	if topic := topicOf(&st.Definition); topic != "" {
+	if topic := core.TopicOf(&st.Definition); topic != "" {
 		for i := range incident.Examples {
 			if e := &incident.Examples[i]; inTopic(e.Stream, topic) {
 				e.Streams++
@@ -115,7 +113,7 @@ func addLoss(h *core.LossHistory, st *stream, cause core.LossCause, node core.No
 }
 
 func inTopic(name, topic string) bool {
-	return strings.HasPrefix(name, topic) && topicOf(&core.Definition{Name: name}) == topic
+	return strings.HasPrefix(name, topic) && core.TopicOf(&core.Definition{Name: name}) == topic
 }
 
 // openIncident returns the incident with a cause and node that has not been announced, and adds it if necessary.
@@ -155,7 +153,7 @@ func (s *streamLosses) fields(w *wire.Coder) {
 	wire.Int(w, 7, &s.truncated)
 }
 
-func (c *Catalog) lossFields(w *wire.Coder, n wire.Number, streams []*stream) {
+func (cp checkpoint) lossFields(w *wire.Coder, n wire.Number, streams []*stream) {
 	var all []streamLosses
 	for _, st := range streams {
 		if st.Losses != (core.LossCounts{}) || st.loss != (lossState{}) {
@@ -167,7 +165,7 @@ func (c *Catalog) lossFields(w *wire.Coder, n wire.Number, streams []*stream) {
 		return
 	}
 	for _, l := range all {
-		st := c.streams[l.id]
+		st := cp.streams[l.id]
 		if st == nil {
 			w.Fail(fmt.Errorf("losses of the unknown stream %d", l.id))
 			return

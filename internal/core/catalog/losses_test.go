@@ -55,7 +55,7 @@ func TestEachLossIsRecordedOnce(t *testing.T) {
 		"forced under Raft":         {core.Majority(2), steps(func(tc cluster) { tc.leaveRaft(true) }), causes{core.LossForcedElection}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tc := newTruncationCluster(t, core.LossesVersion, core.Definition{Policy: tt.policy})
+			tc := newTruncationCluster(t, int(ruleLosses), core.Definition{Policy: tt.policy})
 			for _, step := range tt.steps {
 				step(tc)
 				tc.apply(ReportLosses(LossReport{Announce: 1}))
@@ -78,13 +78,13 @@ func TestEachLossIsRecordedOnce(t *testing.T) {
 }
 
 func TestPromotionIsAPossibleLossAndATruncation(t *testing.T) {
-	for _, version := range []int{core.LossesVersion - 1, core.LossesVersion} {
+	for _, version := range []int{int(ruleLosses) - 1, int(ruleLosses)} {
 		for _, promoted := range []bool{false, true} {
 			tc := newTruncationCluster(t, version, core.Definition{Policy: core.Single(core.FlushLazy), Role: core.RoleFollowing})
 			tc.losePower() // loses nothing, because the link copies the records again
 			mustPut(t, tc.c, roleChange("s", core.RoleChange{Role: core.RoleOwn, EpochMin: 100, Redeliver: promoted}))
 			var want core.LossCounts
-			recorded := promoted && version == core.LossesVersion
+			recorded := promoted && version == int(ruleLosses)
 			if recorded {
 				want.Possible = 1
 			}
@@ -97,7 +97,7 @@ func TestPromotionIsAPossibleLossAndATruncation(t *testing.T) {
 
 func TestLossHistoryIsBounded(t *testing.T) {
 	const topics, partitions, failures = 2 * lossExamplesMax, 3, incidentsMax + 2
-	tc := newTruncationCluster(t, core.LossesVersion, core.Definition{Policy: core.Single(core.FlushEach)})
+	tc := newTruncationCluster(t, int(ruleLosses), core.Definition{Policy: core.Single(core.FlushEach)})
 	for i := range topics * partitions {
 		name := fmt.Sprintf("topic%d/%d", i/partitions, i%partitions)
 		mustPut(t, tc.c, core.Change{Define: &core.Definition{Name: name, Policy: core.Single(core.FlushLazy), At: []core.NodeID{1}}})

@@ -41,45 +41,42 @@ func (r *LossReport) fields(w *wire.Coder) {
 	wire.Int(w, 3, &r.Announce)
 }
 
-// ReportLosses returns the command for a report. It requires core.LossesVersion.
+// ReportLosses returns the command for a report.
 func ReportLosses(r LossReport) []byte { return later(kindLosses, r.fields) }
 
-func (c *Catalog) applyLossReport(in *reader) Result {
+func (lr lossRecords) applyLossReport(in *reader) Result {
 	var r LossReport
 	if !in.fields(r.fields) {
 		return in.invalid()
 	}
-	if c.version < core.LossesVersion {
-		return refused(core.Invalid, "", "%s", core.NeedsVersion("", core.LossesVersion).Detail)
-	}
 	for _, e := range r.Evidence {
-		switch st := c.streams[e.Stream]; {
+		switch st := lr.streams[e.Stream]; {
 		case st == nil || st.ID == core.CatalogStream:
 		case e.Cause == core.LossTruncation && e.Epoch > st.loss.truncated && (e.Acknowledged || e.Epoch < st.loss.unconfirmed):
 			st.loss.truncated = e.Epoch
-			c.noteLoss(st, r.Disk, e.Cause)
+			lr.noteLoss(st, r.Disk, e.Cause)
 		case e.Cause == core.LossCorruption && e.Start >= st.loss.corruptEnd:
 			st.loss.corruptEnd = max(e.End, e.Start+1)
-			c.noteLoss(st, r.Disk, e.Cause)
+			lr.noteLoss(st, r.Disk, e.Cause)
 		case e.Cause == core.LossAsyncFailover && e.Epoch == st.Epoch && st.lead == r.Disk:
 			st.loss.asyncLeader = r.Disk
 		}
 	}
 	if r.Announce != 0 {
-		c.announceLosses(r.Announce)
+		lr.announceLosses(r.Announce)
 	}
 	return Result{}
 }
 
-func (c *Catalog) announceLosses(now core.Stamp) {
-	history, before := c.LossHistory(), len(c.changed.announced)
+func (lr lossRecords) announceLosses(now core.Stamp) {
+	history, before := lr.LossHistory(), len(lr.changed.announced)
 	for i := range history.Incidents {
 		if incident := &history.Incidents[i]; incident.At == 0 {
 			incident.At = now
-			c.changed.announced = append(c.changed.announced, *incident)
+			lr.changed.announced = append(lr.changed.announced, *incident)
 		}
 	}
-	if len(c.changed.announced) > before {
-		c.putDocument(&core.Change{Key: core.LossHistoryKey, Value: history.Encode()})
+	if len(lr.changed.announced) > before {
+		lr.putDocument(&core.Change{Key: core.LossHistoryKey, Value: history.Encode()})
 	}
 }

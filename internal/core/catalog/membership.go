@@ -40,10 +40,10 @@ func (d *decidedFor) fields(w *wire.Coder) {
 }
 
 // decisions writes or reads what was decided about all nodes.
-func (c *Catalog) decisions(w *wire.Coder, n wire.Number) {
+func (cp checkpoint) decisions(w *wire.Coder, n wire.Number) {
 	var all []decidedFor
-	for _, id := range c.nodeIDs {
-		if d := c.nodes[id].decided; d.draining || d.removed || d.former != nil {
+	for _, id := range cp.nodeIDs {
+		if d := cp.nodes[id].decided; d.draining || d.removed || d.former != nil {
 			all = append(all, decidedFor{id, d})
 		}
 	}
@@ -51,11 +51,11 @@ func (c *Catalog) decisions(w *wire.Coder, n wire.Number) {
 		return
 	}
 	for _, d := range all {
-		if c.nodes[d.node] == nil {
+		if cp.nodes[d.node] == nil {
 			w.Fail(fmt.Errorf("membership state refers to unknown node %d", d.node))
 			return
 		}
-		c.nodes[d.node].decided = d.decided
+		cp.nodes[d.node].decided = d.decided
 	}
 }
 
@@ -70,34 +70,34 @@ func (d *draining) fields(w *wire.Coder) {
 // Drain begins or ends the draining of a node.
 func Drain(d core.Draining) []byte { return later(kindDrain, (*draining)(&d).fields) }
 
-func (c *Catalog) applyDrain(r *reader) Result {
+func (mb membership) applyDrain(r *reader) Result {
 	var d draining
 	if !r.fields(d.fields) {
 		return r.invalid()
 	}
-	n := c.nodes[d.Node]
+	n := mb.nodes[d.Node]
 	switch {
 	case n == nil || n.removed:
 		return refused(core.NotExist, "", "node %d is not a member of the cluster", d.Node)
 	case d.Back:
 		if n.draining {
-			n.draining, n.fewer, c.uneven, c.returned = false, false, true, nil
-			c.changedNodes()
-			c.growStreams()
-			c.growVotes(growMax)
+			n.draining, n.fewer, mb.uneven, mb.returned = false, false, true, nil
+			mb.changedNodes()
+			mb.placement().growStreams()
+			mb.placement().growVotes(growMax)
 		}
 		return Result{}
-	case !slices.ContainsFunc(c.nodeIDs, func(id core.NodeID) bool { return id != d.Node && c.takes(id) }):
+	case !slices.ContainsFunc(mb.nodeIDs, func(id core.NodeID) bool { return id != d.Node && mb.takes(id) }):
 		return refused(core.Unavailable, "", "no other node is available to take over from node %d", d.Node)
 	}
-	if needing := c.streamsThatNeedWitness(n); len(needing) > 0 {
+	if needing := mb.streamsThatNeedWitness(n); len(needing) > 0 {
 		return refused(core.Unavailable, "", "witness %d is required for the majority of %s; "+
-			"first restart or remove the nodes that are down", d.Node, c.namesOf(needing))
+			"first restart or remove the nodes that are down", d.Node, mb.namesOf(needing))
 	}
 	n.draining, n.fewer = true, d.Fewer
-	c.dropWaitingMoves(d.Node)
-	c.changedNodes()
-	c.growVotes(growMax) // a witness's go to another, if there is one
+	mb.moves().dropWaitingMoves(d.Node)
+	mb.changedNodes()
+	mb.placement().growVotes(growMax) // a witness's go to another, if there is one
 	return Result{}
 }
 
@@ -126,49 +126,49 @@ func (r *removal) fields(w *wire.Coder) {
 // Remove ends a node's membership.
 func Remove(r core.Removal) []byte { return later(kindRemove, (*removal)(&r).fields) }
 
-func (c *Catalog) applyRemove(from *reader) Result {
+func (mb membership) applyRemove(from *reader) Result {
 	var r removal
 	if !from.fields(r.fields) {
 		return from.invalid()
 	}
-	n := c.nodes[r.Node]
+	n := mb.nodes[r.Node]
 	if n == nil || n.removed {
 		return refused(core.NotExist, "", "node %d is not a member of the cluster", r.Node)
 	}
 	if n.alive && n.Peer != r.Run {
 		return refused(core.Conflict, "", "a different process is registered as node %d", r.Node)
 	}
-	left := c.replicasToDrain(r.Node)
+	left := mb.replicasToDrain(r.Node)
 	if len(left) > 0 && !r.Force {
-		return refused(core.Unavailable, "", "node %d still has replicas of %s", r.Node, c.namesOf(left))
+		return refused(core.Unavailable, "", "node %d still has replicas of %s", r.Node, mb.namesOf(left))
 	}
-	voters := c.streams[core.CatalogStream]
-	if at := voters.memberOn(r.Node); at >= 0 {
+	voters := mb.streams[core.CatalogStream]
+	if at := voters.MemberOn(r.Node); at >= 0 {
 		if !r.Force || len(voters.Members) == 1 {
 			return refused(core.Unavailable, "", "node %d is still a metadata voter", r.Node)
 		}
 		if slices.Contains(voters.to, r.Node) {
-			c.heads(voters, nil)
+			mb.moves().heads(voters, nil)
 		}
-		c.place(voters, slices.Delete(slices.Clone(voters.Members), at, at+1))
+		mb.place(voters, slices.Delete(slices.Clone(voters.Members), at, at+1))
 	}
 	if n.alive {
 		n.alive, n.leaving = false, false
-		c.alive--
+		mb.alive--
 	}
 	n.decided = decided{removed: true}
-	n.former = c.DisksOf(r.Node)
-	c.forgetWitnesses(func(id core.NodeID) bool { return id == r.Node })
-	c.end(run{r.Node, n.Incarnation})
-	n.revision, c.uneven, c.returned = c.revision(), true, nil
-	c.dropWaitingMoves(r.Node)
+	n.former = mb.DisksOf(r.Node)
+	mb.forgetWitnesses(func(id core.NodeID) bool { return id == r.Node })
+	mb.end(run{r.Node, n.Incarnation})
+	n.revision, mb.uneven, mb.returned = mb.revision(), true, nil
+	mb.moves().dropWaitingMoves(r.Node)
 	for _, id := range left {
-		if st := c.streams[id]; st != nil {
-			c.abandon(st, r.Node)
+		if st := mb.streams[id]; st != nil {
+			mb.abandon(st, r.Node)
 		}
 	}
-	c.changedNodes()
-	c.growStreams()
+	mb.changedNodes()
+	mb.placement().growStreams()
 	return Result{IDs: left}
 }
 
@@ -181,15 +181,15 @@ func (c *Catalog) copiesOn(id core.NodeID) (ids []core.StreamID) {
 	return slices.DeleteFunc(slices.Compact(ids), func(id core.StreamID) bool { return id == core.CatalogStream })
 }
 
-// replicasToDrain returns the streams that must leave a node before it can be removed. From core.PlannedReplicasVersion,
-// that excludes the queues of the node's own connections, which end with its process.
+// replicasToDrain returns the streams that must leave a node before it can be removed. That excludes
+// the queues of the node's own connections, which end with its process.
 func (c *Catalog) replicasToDrain(id core.NodeID) []core.StreamID {
 	return slices.DeleteFunc(c.copiesOn(id), func(s core.StreamID) bool { return c.staysWithOwner(&c.streams[s].Definition, id) })
 }
 
 // staysWithOwner excludes the streams of the process itself. Their move tells a protocol to send its clients away.
 func (c *Catalog) staysWithOwner(d *core.Definition, id core.NodeID) bool {
-	return c.plansReplicas() && d.Owner.Node == id && d.Owner.Conn != 0 && d.Policy.Copies == 1
+	return c.has(rulePlannedReplicas) && d.Owner.Node == id && d.Owner.Conn != 0 && d.Policy.Copies == 1
 }
 
 // DisksOf gives every disk that a node ever had.
@@ -204,11 +204,11 @@ func (c *Catalog) DisksOf(id core.NodeID) (ds []core.DiskID) {
 }
 
 // namesOf names a few streams and counts the others.
-func (c *Catalog) namesOf(ids []core.StreamID) string {
+func (mb membership) namesOf(ids []core.StreamID) string {
 	const most = 5
 	names := make([]string, 0, most)
 	for _, id := range ids[:min(len(ids), most)] {
-		names = append(names, c.streams[id].Name)
+		names = append(names, mb.streams[id].Name)
 	}
 	text := strings.Join(names, ", ")
 	if len(ids) > most {
@@ -217,35 +217,31 @@ func (c *Catalog) namesOf(ids []core.StreamID) string {
 	return text
 }
 
-// electAfterRemovalFrom is the cluster version from which a stream gets a leader when the last replica whose report it
-// awaited is removed. All nodes must apply a command in the same way, so earlier versions wait for an operator.
-const electAfterRemovalFrom = 10
-
 // abandon takes a copy out of a stream for good, by force. What only it had is lost: the best copy
 // that is left goes on without it, or, where there is none, the stream begins anew, empty.
-func (c *Catalog) abandon(st *stream, id core.NodeID) {
-	i := st.memberOn(id)
+func (mb membership) abandon(st *stream, id core.NodeID) {
+	i := st.MemberOn(id)
 	if i < 0 {
 		return
 	}
 	gone := st.Members[i]
-	c.replaceLastInSync(st, gone.Disk)
+	mb.elections().replaceLastInSync(st, gone.Disk)
 	ms := slices.Delete(slices.Clone(st.Members), i, i+1)
 	if slices.Contains(st.to, id) {
-		c.heads(st, nil)
+		mb.moves().heads(st, nil)
 	}
 	if len(ms) == 0 {
-		c.renew(st, gone.Disk)
+		mb.renew(st, gone.Disk)
 		return
 	}
 	if st.Policy.Raft() {
-		c.place(st, ms)
+		mb.place(st, ms)
 		return
 	}
 	if firstInSync(ms) == 0 { // the others lack something
 		d := ms[0].Disk
 		for _, m := range ms {
-			if c.standing(m.Disk) {
+			if mb.standing(m.Disk) {
 				d = m.Disk
 				break
 			}
@@ -253,56 +249,56 @@ func (c *Catalog) abandon(st *stream, id core.NodeID) {
 		for j := range ms {
 			ms[j].InSync = ms[j].Disk == d
 		}
-		c.noteLoss(st, d, core.LossNodeRemoved)
-		c.truncatedByElection(st)
+		mb.lossRecords().noteLoss(st, d, core.LossNodeRemoved)
+		mb.elections().truncatedByElection(st)
 	}
 	led, waited := st.lead == gone.Disk, len(st.doubt) > 0
 	if led {
-		c.leads(st, firstInSync(ms))
-		c.edit(st).Leader = 0
+		mb.leads(st, firstInSync(ms))
+		mb.edit(st).Leader = 0
 	}
-	c.place(st, ms)
+	mb.place(st, ms)
 	switch {
 	case len(st.doubt) > 0:
-		c.settle(st)
+		mb.elections().settle(st)
 	case led:
-		c.electAmongInSync(st)
-	case waited && c.version >= electAfterRemovalFrom: // only for the removed replica
+		mb.elections().electAmongInSync(st)
+	case waited && mb.has(ruleElectAfterRemoval): // only for the removed replica
 		st.told = nil
-		c.elect(st)
+		mb.elections().elect(st)
 	}
-	c.arrived(st)
+	mb.moves().arrived(st)
 }
 
 // renew restarts a stream whose only replica is gone, empty, on another node. It keeps its ID, as after a replaced disk,
 // so that bindings still refer to it. Earlier cluster versions define another stream with the same name instead.
-func (c *Catalog) renew(st *stream, gone core.DiskID) {
+func (mb membership) renew(st *stream, gone core.DiskID) {
 	d := st.Definition
 	d.At = nil
 	if st.Changing {
 		d.Policy = st.want
 	}
 	elects := !st.Policy.Raft() && !st.Changing
-	if c.version >= core.SafeDefaultsVersion || c.version >= core.StableStreamIDVersion && elects {
-		if ms := c.choose(&d, spread{}); len(ms) > 0 && c.standing(ms[0].Disk) {
+	if mb.version >= core.SafeDefaultsVersion || mb.has(ruleStableStreamID) && elects {
+		if ms := mb.placement().choose(&d, core.Spread{}); len(ms) > 0 && mb.standing(ms[0].Disk) {
 			ms[0].InSync = true
-			c.edit(st).At = nil
+			mb.edit(st).At = nil
 			if !elects { // no election can replace a sole voter, so a generation with a single replica comes between
 				st.want = core.Single(d.Policy.Flush)
-				c.changeKind(st, &KindChange{Gen: st.Gen, Floor: st.seen, Members: ms[:1]})
+				mb.updates().changeKind(st, &KindChange{Gen: st.Gen, Floor: st.seen, Members: ms[:1]})
 			}
-			c.leads(st, ms[0].Disk)
-			c.place(st, ms[:1])
-			c.crown(st, ms[0].Disk, Loss{Cause: core.LossNoReplica})
+			mb.leads(st, ms[0].Disk)
+			mb.place(st, ms[:1])
+			mb.elections().crown(st, ms[0].Disk, Loss{Cause: core.LossNoReplica})
 			if !elects {
-				c.alter(st, &core.Alteration{Policy: &d.Policy})
+				mb.updates().alter(st, &core.Alteration{Policy: &d.Policy})
 			}
 			return
 		}
 	}
-	c.removeStream(st)
-	if c.canPlace(&d) {
-		id := c.define(&d, spreads{})
-		c.noteLoss(c.streams[id], gone, core.LossNoReplica)
+	mb.removeStream(st)
+	if mb.placement().canPlace(&d) {
+		id := mb.updates().define(&d, core.Spreads{})
+		mb.lossRecords().noteLoss(mb.streams[id], gone, core.LossNoReplica)
 	}
 }

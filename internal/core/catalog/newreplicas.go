@@ -7,51 +7,40 @@ import (
 	"trine/internal/core/wire"
 )
 
-// Admission is the planner's decision about the replicas that a stream has requested; see admission.go. It applies only
-// to the stream as it was at Revision. Without Add and Withdraw, it begins the move that is waiting.
-type Admission struct {
-	Stream   core.StreamID
-	Revision core.Revision
-	Add      []core.NodeID // get a replica
-	Withdraw bool          // removes the new replicas that are not in sync yet
-}
-
-func (a *Admission) fields(w *wire.Coder) {
+func admissionFields(a *core.Admission, w *wire.Coder) {
 	wire.Uint(w, 1, &a.Stream)
 	wire.Int(w, 2, &a.Revision)
 	nodes(w, 3, &a.Add)
 	w.Flag(4, &a.Withdraw)
 }
 
-func (c *Catalog) plansReplicas() bool { return c.version >= core.PlannedReplicasVersion }
-
 // awaitsAdmission reports whether a stream's move has targets that have no replica yet. The order of the members does not
 // reflect the move until they have.
 func (c *Catalog) awaitsAdmission(st *stream) bool {
-	return c.plansReplicas() && st.ID != core.CatalogStream &&
-		slices.ContainsFunc(st.to, func(id core.NodeID) bool { return st.memberOn(id) < 0 })
+	return c.has(rulePlannedReplicas) && st.ID != core.CatalogStream &&
+		slices.ContainsFunc(st.to, func(id core.NodeID) bool { return st.MemberOn(id) < 0 })
 }
 
 // admit applies an admission, and reports whether it was still valid.
-func (c *Catalog) admit(a *Admission) bool {
-	st := c.streams[a.Stream]
-	if st == nil || !c.plansReplicas() || st.ID == core.CatalogStream || st.Revision != a.Revision || !c.hasSource(st) {
+func (mv moves) admit(a *core.Admission) bool {
+	st := mv.streams[a.Stream]
+	if st == nil || !mv.has(rulePlannedReplicas) || st.ID == core.CatalogStream || st.Revision != a.Revision || !mv.hasSource(st) {
 		return false
 	}
 	switch {
 	case a.Withdraw:
-		c.place(st, slices.DeleteFunc(slices.Clone(st.Members), st.isCopying))
+		mv.place(st, slices.DeleteFunc(slices.Clone(st.Members), st.isCopying))
 	case len(a.Add) > 0:
-		if st.to != nil || !c.mayMove(st, append(nodesOf(st.Members), a.Add...)) {
+		if st.to != nil || !mv.mayMove(st, append(core.NodesOf(st.Members), a.Add...)) {
 			return false
 		}
 		members := slices.Clone(st.Members)
 		for _, id := range a.Add {
-			members = append(members, core.Member{Node: id, Disk: c.nodes[id].Disk})
+			members = append(members, core.Member{Node: id, Disk: mv.nodes[id].Disk})
 		}
-		c.place(st, members)
-	case c.awaitsAdmission(st):
-		c.placeForMove(st)
+		mv.place(st, members)
+	case mv.awaitsAdmission(st):
+		mv.placeForMove(st)
 	default:
 		return false
 	}
@@ -60,11 +49,11 @@ func (c *Catalog) admit(a *Admission) bool {
 
 // dropWaitingMoves ends the moves that have yet to give a replica to a node that can no longer get one. Their streams
 // keep their replication factor, so the planner chooses other nodes for any missing replicas.
-func (c *Catalog) dropWaitingMoves(target core.NodeID) {
-	for _, id := range slices.Clone(c.moving.list()) {
-		if st := c.streams[id]; c.awaitsAdmission(st) && slices.Contains(st.to, target) && st.memberOn(target) < 0 {
-			c.heads(st, nil)
-			c.edit(st).At = nil
+func (mv moves) dropWaitingMoves(target core.NodeID) {
+	for _, id := range slices.Clone(mv.moving.list()) {
+		if st := mv.streams[id]; mv.awaitsAdmission(st) && slices.Contains(st.to, target) && st.MemberOn(target) < 0 {
+			mv.heads(st, nil)
+			mv.edit(st).At = nil
 		}
 	}
 }
@@ -75,8 +64,8 @@ func (st *stream) isCopying(m core.Member) bool {
 }
 
 // trackNewReplicas updates st.Copying for the members that a stream is about to get.
-func (c *Catalog) trackNewReplicas(st *stream, members []core.Member) {
-	if !c.plansReplicas() || st.ID == core.CatalogStream {
+func (mv moves) trackNewReplicas(st *stream, members []core.Member) {
+	if !mv.has(rulePlannedReplicas) || st.ID == core.CatalogStream {
 		return
 	}
 	var added []core.DiskID
@@ -85,6 +74,14 @@ func (c *Catalog) trackNewReplicas(st *stream, members []core.Member) {
 			added = append(added, m.Disk)
 		}
 	}
-	c.edit(st).Copying = added
-	c.copying.set(st.ID, len(added) > 0)
+	mv.edit(st).Copying = added
+	mv.copying.set(st.ID, len(added) > 0)
+}
+
+// hasSource reports whether a new replica could copy the stream now.
+func (mv moves) hasSource(st *stream) bool {
+	if st.Changing || len(st.doubt) > 0 || !st.Policy.Raft() && st.Leader == 0 {
+		return false
+	}
+	return slices.ContainsFunc(st.Members, func(m core.Member) bool { return m.InSync && mv.standing(m.Disk) })
 }

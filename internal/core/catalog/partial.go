@@ -26,29 +26,26 @@ func (p *PartialChanges) fields(w *wire.Coder) {
 	wire.Uints(w, 5, &p.Complete)
 }
 
-// MarkPartial returns the command for the changes. It requires core.SafeMovesVersion.
+// MarkPartial returns the command for the changes.
 func MarkPartial(p PartialChanges) []byte { return later(kindPartial, p.fields) }
 
-func (c *Catalog) applyPartial(in *reader) Result {
+func (mv moves) applyPartial(in *reader) Result {
 	var p PartialChanges
 	if !in.fields(p.fields) {
 		return in.invalid()
 	}
-	if c.version < core.SafeMovesVersion {
-		return refused(core.Invalid, "", "%s", core.NeedsVersion("", core.SafeMovesVersion).Detail)
-	}
-	if !c.runs(p.By.Node, p.By.Incarnation) {
+	if !mv.runs(p.By.Node, p.By.Incarnation) {
 		return refused(core.Fenced, "", "the process running as node %d is no longer registered", p.By.Node)
 	}
 	for _, id := range p.Partial {
-		if st := c.streams[id]; st != nil && st.member(p.By.Disk) >= 0 && !st.IsPartial(p.By.Disk) {
-			c.edit(st).Partial = append(slices.Clone(st.Partial), p.By.Disk)
+		if st := mv.streams[id]; st != nil && st.member(p.By.Disk) >= 0 && !st.IsPartial(p.By.Disk) {
+			mv.edit(st).Partial = append(slices.Clone(st.Partial), p.By.Disk)
 		}
 	}
 	for _, id := range p.Complete {
-		if st := c.streams[id]; st != nil && st.IsPartial(p.By.Disk) {
-			c.unmarkPartial(st, p.By.Disk)
-			c.arrived(st)
+		if st := mv.streams[id]; st != nil && st.IsPartial(p.By.Disk) {
+			mv.unmarkPartial(st, p.By.Disk)
+			mv.arrived(st)
 		}
 	}
 	return Result{}
@@ -60,11 +57,11 @@ func (st *stream) awaitsBackfill(m core.Member) bool {
 	return st.IsPartial(m.Disk) && (!slices.Contains(st.From, m.Node) || len(st.to) < len(st.From))
 }
 
-func (c *Catalog) unmarkPartial(st *stream, d core.DiskID) {
+func (mv moves) unmarkPartial(st *stream, d core.DiskID) {
 	if !st.IsPartial(d) {
 		return
 	}
-	s := c.edit(st)
+	s := mv.edit(st)
 	if s.Partial = slices.DeleteFunc(slices.Clone(s.Partial), func(o core.DiskID) bool { return o == d }); len(s.Partial) == 0 {
 		s.Partial = nil
 	}
@@ -77,7 +74,7 @@ type replicaList struct {
 }
 
 // markedReplicas writes or reads a list of replicas that each stream has. It returns the streams that it has read.
-func (c *Catalog) markedReplicas(w *wire.Coder, n wire.Number, streams []*stream, of func(*stream) *[]core.DiskID) (read idSet) {
+func (cp checkpoint) markedReplicas(w *wire.Coder, n wire.Number, streams []*stream, of func(*stream) *[]core.DiskID) (read idSet) {
 	var all []replicaList
 	for _, st := range streams {
 		if disks := *of(st); len(disks) > 0 {
@@ -92,7 +89,7 @@ func (c *Catalog) markedReplicas(w *wire.Coder, n wire.Number, streams []*stream
 		return read
 	}
 	for _, p := range all {
-		st := c.streams[p.id]
+		st := cp.streams[p.id]
 		if st == nil || slices.ContainsFunc(p.disks, func(d core.DiskID) bool { return st.member(d) < 0 }) {
 			w.Fail(fmt.Errorf("stream %d has no replicas on the disks %x, which are marked as partial or new", p.id, p.disks))
 			return read

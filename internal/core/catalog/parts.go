@@ -32,7 +32,7 @@ func (r *reader) owner() core.Owner {
 }
 
 // hasMinZones is a bit in a policy's flush byte. It announces a varint with the minimum number of
-// zones, which is never written before core.ZonesVersion.
+// zones.
 const hasMinZones = 0x80
 
 func (w *writer) policy(p core.Policy) {
@@ -60,7 +60,7 @@ func (r *reader) policy() core.Policy {
 }
 
 // hasTiering is a bit in the byte that stores Keep.Compact. It announces the fields of core.Tiering, which are never
-// written before core.TierVersion.
+// written without tiering.
 const hasTiering = 0x80
 
 func (w *writer) keep(k core.Keep) {
@@ -95,13 +95,8 @@ func (r *reader) keep() core.Keep {
 }
 
 // hasQueueOptions is a bit in the last byte of a queue's settings. It announces the fields of core.QueueOptions, which
-// are never written before core.QueueTrackingVersion.
+// are written only if one of them is set.
 const hasQueueOptions = 0x80
-
-// SetsQueueOptions reports whether changes require core.QueueTrackingVersion.
-func SetsQueueOptions(cs []core.Change) bool {
-	return anyQueue(cs, func(q *core.QueueSettings) bool { return q.QueueOptions != core.QueueOptions{} })
-}
 
 // SetsSafeQueueOptions reports whether changes set queue options that require core.SafeDefaultsVersion.
 func SetsSafeQueueOptions(cs []core.Change) bool {

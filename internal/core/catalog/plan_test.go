@@ -7,12 +7,13 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 // planning has every node that is registered answer, and groups led by their first member.
-func planning(c *Catalog) Planning {
+func planning(c *Catalog) planner.Input {
 	alive := func(id core.NodeID) bool { return c.nodes[id].alive }
-	return Planning{Living: alive, Stores: alive,
+	return planner.Input{Living: alive, Stores: alive,
 		Roomy:  func(core.NodeID) bool { return true },
 		Absent: func(id core.NodeID) bool { return false },
 		Leader: func(s core.StreamID) core.NodeID {
@@ -40,7 +41,7 @@ func removeNow(c *Catalog, id core.NodeID, force bool) []byte {
 func (s *story) plan(a args) string {
 	var b strings.Builder
 	for range 1000 {
-		plan, any := s.c.Plan(planning(s.c))
+		plan, any := planner.Plan(s.c.View(), planning(s.c))
 		if !any {
 			break
 		}
@@ -114,7 +115,7 @@ func TestPlansEnd(t *testing.T) {
 			t.Helper()
 			for range steps {
 				s.settle(t)
-				a, any := s.c.Plan(planning(s.c))
+				a, any := planner.Plan(s.c.View(), planning(s.c))
 				if !any {
 					return
 				}
@@ -135,7 +136,7 @@ func TestPlansEnd(t *testing.T) {
 		leaves := s.c.nodeIDs[seed%len(s.c.nodeIDs)]
 		do(Drain(core.Draining{Node: leaves, Fewer: true}))
 		plan(200)
-		if l := s.c.Leaving(leaves, planning(s.c)); l.Copies > 0 || l.Votes {
+		if l := planner.Leaving(s.c.View(), leaves, planning(s.c)); l.Copies > 0 || l.Votes {
 			t.Errorf("seed %d: %+v is left:\n%s", seed, l, s.c.Describe())
 		}
 		voters := 0

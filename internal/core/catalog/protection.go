@@ -14,24 +14,21 @@ type protection struct {
 // ProtectedFrom returns replica.Assignment.ProtectedFrom for a stream.
 func (c *Catalog) ProtectedFrom(id core.StreamID) core.Epoch {
 	st := c.streams[id]
-	if c.version < core.EligibleVersion || st == nil || st.Policy.Commit != core.CommitInSync || st.Policy.Election == core.ElectAny {
+	if !c.has(ruleEligibleLeaders) || st == nil || st.Policy.Commit != core.CommitInSync || st.Policy.Election == core.ElectAny {
 		return 0
 	}
 	return max(1, st.protection.from)
 }
 
-// conflictKeepsModeFrom is the cluster version from which conflictPreventsModeChange applies.
-const conflictKeepsModeFrom = 16
-
 // conflictPreventsModeChange reports whether a new generation would discard the entries that a follower keeps.
-func (c *Catalog) conflictPreventsModeChange(id core.StreamID) bool {
-	st := c.streams[id]
-	return c.version >= conflictKeepsModeFrom && st != nil && st.protection.conflict
+func (el elections) conflictPreventsModeChange(id core.StreamID) bool {
+	st := el.streams[id]
+	return el.has(ruleSafeModeChanges) && st != nil && st.protection.conflict
 }
 
 // allowTruncation lets followers discard committed entries of the epochs before the given one.
-func (c *Catalog) allowTruncation(st *stream, before core.Epoch) {
-	if c.version >= core.EligibleVersion {
+func (el elections) allowTruncation(st *stream, before core.Epoch) {
+	if el.has(ruleEligibleLeaders) {
 		st.protection = protection{from: max(st.protection.from, before)}
 	}
 }
@@ -39,34 +36,18 @@ func (c *Catalog) allowTruncation(st *stream, before core.Epoch) {
 // nextEpoch returns the epoch that a stream's next election begins.
 func (st *stream) nextEpoch() core.Epoch { return min(st.Epoch, epochMax-1) + 1 }
 
-// beginProtection must be called when the cluster reaches core.EligibleVersion. Any earlier election may have been
-// allowed to lose entries, including one that is still pending.
-func (c *Catalog) beginProtection() {
-	for _, id := range c.ids.list() {
-		st := c.streams[id]
-		c.indexWaiting(st) // earlier versions keep the reports of an abandoned comparison
-		switch {
-		case st.Policy.Raft():
-		case st.Leader == 0:
-			c.allowTruncation(st, st.nextEpoch())
-		case st.Epoch > 1:
-			c.allowTruncation(st, st.Epoch)
-		}
-	}
-}
-
 // resolveConflict handles a follower's report that the leader lacks committed entries. If the leader cannot have
 // committed anything without that follower, the follower replaces it. Otherwise both logs may have acknowledged entries
 // that the other lacks, and only an operator can choose.
-func (c *Catalog) resolveConflict(st *stream, follower core.Member) {
+func (el elections) resolveConflict(st *stream, follower core.Member) {
 	switch d := follower.Disk; {
 	case st.hasCommitted(d):
-		c.onlyInSync(st, d)
-		c.resumeUnder(st, d)
+		el.onlyInSync(st, d)
+		el.resumeUnder(st, d)
 	case st.ReceivedAll(follower):
-		c.crown(st, d, Loss{Cause: core.LossAllReplicas})
+		el.crown(st, d, Loss{Cause: core.LossAllReplicas})
 	case !st.protection.conflict:
 		st.protection.conflict = true
-		c.noteLoss(st, d, core.LossConflict)
+		el.lossRecords().noteLoss(st, d, core.LossConflict)
 	}
 }

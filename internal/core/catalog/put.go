@@ -7,13 +7,18 @@ import (
 	"trine/internal/core"
 )
 
+// updates checks and applies the changes of a Put, and completes changes of the replication mode.
+type updates struct{ *Catalog }
+
+func (c *Catalog) updates() updates { return updates{c} }
+
 // changesMax bounds one Put: a stream's id has 16 bits for its place in it.
 const changesMax = 1 << 16
 
-func (c *Catalog) applyPut(r *reader) Result { return c.applyChanges(r, nil) }
+func (up updates) applyPut(r *reader) Result { return up.applyChanges(r, nil) }
 
 // applyChanges carries out the changes that r has, with the fields that later commands add to them.
-func (c *Catalog) applyChanges(r *reader, additions []addition) Result {
+func (up updates) applyChanges(r *reader, additions []addition) Result {
 	by := r.peer()
 	cs := make([]core.Change, r.Count(3))
 	for i := range cs {
@@ -28,13 +33,13 @@ func (c *Catalog) applyChanges(r *reader, additions []addition) Result {
 	if r.bad() {
 		return r.invalid()
 	}
-	if by != (core.Peer{}) && !c.runs(by.Node, by.Incarnation) {
+	if by != (core.Peer{}) && !up.runs(by.Node, by.Incarnation) {
 		return refused(core.Fenced, "", "the process running as node %d is not registered", by.Node)
 	}
 	if len(cs) > changesMax {
 		return refused(core.TooLarge, "", "too many changes: %d (maximum %d)", len(cs), changesMax)
 	}
-	d := draft{c: c}
+	d := draft{c: up.Catalog}
 	for i := range cs {
 		protected := d.protects(&cs[i]) // before the draft has the change
 		if res := d.check(&cs[i]); res.Kind != core.OK {
@@ -45,9 +50,9 @@ func (c *Catalog) applyChanges(r *reader, additions []addition) Result {
 		}
 	}
 	var res Result
-	topics := spreads{}
+	topics := core.Spreads{}
 	for i := range cs {
-		if id := c.change(&cs[i], topics); id != 0 {
+		if id := up.change(&cs[i], topics); id != 0 {
 			res.IDs = append(res.IDs, id)
 		}
 	}
@@ -62,55 +67,55 @@ func (c *Catalog) runs(id core.NodeID, i core.Incarnation) bool {
 
 // change carries out one change, which a draft has found possible, and gives the
 // stream that it concerns.
-func (c *Catalog) change(ch *core.Change, topics spreads) core.StreamID {
+func (up updates) change(ch *core.Change, topics core.Spreads) core.StreamID {
 	switch {
 	case ch.Define != nil:
-		return c.define(ch.Define, topics)
+		return up.define(ch.Define, topics)
 	case ch.Check:
 		return 0
 	case ch.Stream == "":
-		c.putDocument(ch)
+		up.putDocument(ch)
 		return 0
 	}
 	clear(topics) // the change may move or remove a partition
-	st, _ := c.names.Get(ch.Stream)
+	st, _ := up.names.Get(ch.Stream)
 	if ch.Alter != nil {
 		if ch.To != "" {
-			c.renameStream(st, ch.To, ch.Alter)
+			up.renameStream(st, ch.To, ch.Alter)
 		}
-		c.alter(st, ch.Alter)
+		up.alter(st, ch.Alter)
 	} else {
-		c.removeStream(st)
+		up.removeStream(st)
 	}
 	return st.ID
 }
 
-func (c *Catalog) define(d *core.Definition, topics spreads) core.StreamID {
-	id := core.StreamID(uint64(c.applied)<<16 | c.minted)
-	c.minted++
-	s := &core.Stream{Definition: *d, ID: id, Gen: 1, Created: c.revision(), Revision: c.revision(),
-		RoleRevision: c.revision(), InitialRole: d.Role}
-	var topic spread
-	if c.version >= spreadVersion {
-		topic = topics.of(c, d)
+func (up updates) define(d *core.Definition, topics core.Spreads) core.StreamID {
+	id := core.StreamID(uint64(up.applied)<<16 | up.minted)
+	up.minted++
+	s := &core.Stream{Definition: *d, ID: id, Gen: 1, Created: up.revision(), Revision: up.revision(),
+		RoleRevision: up.revision(), InitialRole: d.Role}
+	var topic core.Spread
+	if up.has(ruleTopicSpread) {
+		topic = topics.Of(d, up.View())
 	}
-	s.Members = c.choose(d, topic)
-	topic.add(nodesOf(s.Members), 1)
+	s.Members = up.placement().choose(d, topic)
+	topic.Add(core.NodesOf(s.Members), 1)
 	for i := range s.Members {
-		s.Members[i].InSync = c.standing(s.Members[i].Disk)
+		s.Members[i].InSync = up.standing(s.Members[i].Disk)
 	}
-	if slices.ContainsFunc(d.At, func(id core.NodeID) bool { return c.nodes[id].draining }) {
-		s.At = nodesOf(s.Members[:min(len(d.At), len(s.Members))])
+	if slices.ContainsFunc(d.At, func(id core.NodeID) bool { return up.nodes[id].draining }) {
+		s.At = core.NodesOf(s.Members[:min(len(d.At), len(s.Members))])
 	}
 	st := &stream{Stream: s}
-	if c.witness(st); d.Policy.Raft() {
-		s.Witness.InSync = c.standing(s.Witness.Disk)
+	if up.placement().witness(st); d.Policy.Raft() {
+		s.Witness.InSync = up.standing(s.Witness.Disk)
 		st.setFirst(st.voters())
 	} else {
-		st.lead = c.candidate(st)
-		s.Leader, s.Home, s.Epoch = c.disks[st.lead], c.disks[st.lead], 1
+		st.lead = up.elections().candidate(st)
+		s.Leader, s.Home, s.Epoch = up.disks[st.lead], up.disks[st.lead], 1
 	}
-	c.addStream(st)
+	up.addStream(st)
 	return id
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 func TestEachChangeOfAPutSeesTheEarlierOnes(t *testing.T) {
@@ -121,7 +122,7 @@ func TestMoveMustMeetAPolicyThatTheSamePutSets(t *testing.T) {
 func TestOnlyTheEndOfFollowingIsATakeover(t *testing.T) {
 	for from := core.RoleOwn; from <= core.RoleFenced; from++ {
 		for to := core.RoleOwn; to <= core.RoleFenced; to++ {
-			c := newZonedCluster(t, core.LinksVersion, "---").c
+			c := newZonedCluster(t, int(ruleLinks), "---").c
 			mustPut(t, c, defineAs("s", from))
 			mustPut(t, c, roleChange("s", core.RoleChange{Role: to, EpochMin: 9}))
 			sameState(t, c, again(t, c))
@@ -156,7 +157,7 @@ func TestForcedElectionRestoresThePolicy(t *testing.T) {
 }
 
 func TestWitnessVotesCountAgainstTheGrowthOfOneEntry(t *testing.T) {
-	z := newZonedCluster(t, core.PlannedReplicasVersion-1, "--")
+	z := newZonedCluster(t, int(rulePlannedReplicas)-1, "--")
 	var changes []core.Change
 	for i := range growMax + 1 {
 		changes = append(changes, core.Change{Define: &core.Definition{Name: fmt.Sprint("s", i), Policy: core.Majority(2)}})
@@ -178,7 +179,7 @@ func TestDrainListsALimitedNumberOfStuckReplicas(t *testing.T) {
 	z := newZonedCluster(t, core.ClusterVersion, "--")
 	z.addPartitions(0, core.StuckMost+1, core.Mirror(2, core.FlushEach))
 	z.must(Drain(core.Draining{Node: 2}))
-	if l := z.c.Leaving(2, planning(z.c)); l.Held != core.StuckMost+1 || len(l.Stuck) != core.StuckMost {
+	if l := planner.Leaving(z.c.View(), 2, planning(z.c)); l.Held != core.StuckMost+1 || len(l.Stuck) != core.StuckMost {
 		t.Errorf("%d replicas are stuck and %d are listed", l.Held, len(l.Stuck))
 	}
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,17 +66,9 @@ func (c *Catalog) applyRaise(in *reader) Result {
 	if against := c.Against(core.Raise(r)); len(against) > 0 {
 		return refused(core.Unavailable, "", "not all nodes are ready for cluster version %d: %s", r.To, Stand(against))
 	}
-	if c.version < core.ZonesVersion && r.To >= core.ZonesVersion {
-		c.uneven = true // existing streams get the new placement
-	}
-	if r.New && c.version < core.RepairVersion && r.To >= core.RepairVersion {
-		c.setRepairDelay(core.RepairDelayDefault)
-	}
-	protects := c.version < core.EligibleVersion && r.To >= core.EligibleVersion
+	previous := c.version
 	c.version = r.To
-	if protects {
-		c.beginProtection()
-	}
+	c.beginRules(previous, r.New)
 	c.changedNodes()
 	return Result{}
 }
@@ -141,4 +134,22 @@ func (c *Catalog) supports(n *core.NodeInfo) {
 func Supporting(p core.Peer, newest int, release string) core.Change {
 	s := support{p.Incarnation, newest, release}
 	return core.Change{Key: fmt.Sprint(supportPrefix, p.Node), Value: wire.Append(nil, s.fields)}
+}
+
+// Upgrade returns the commands that raise an older cluster to core.OldestVersion. They first record that every node supports
+// that version, because a node of an earlier release is refused from then on. The previous release applies them identically.
+func (c *Catalog) Upgrade() (support, raise []byte) {
+	var changes []core.Change
+	for _, n := range c.Against(core.Raise{To: core.OldestVersion}) {
+		change := Supporting(n.Peer, core.OldestVersion, "")
+		d, _ := c.Document(change.Key)
+		change.Expect = cmp.Or(d.Revision, core.NoRevision) // this catalog may be outdated
+		changes = append(changes, change)
+	}
+	return Put(core.Peer{}, changes), Raise(core.Raise{To: core.OldestVersion})
+}
+
+// PrecedesUpgrade reports whether a command may be proposed while the cluster version is below core.OldestVersion.
+func PrecedesUpgrade(command []byte) bool {
+	return len(command) > 1 && slices.Contains([]kind{kindPut, kindRaise, kindRegisterRun}, kind(command[1]))
 }

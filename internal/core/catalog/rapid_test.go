@@ -45,7 +45,7 @@ func TestRandomCommandsKeepTheRules(t *testing.T) {
 
 // world is two catalogs that get the same commands, and what was seen of them.
 type world struct {
-	mayLackLeader []core.StreamID // see electAfterRemovalFrom
+	mayLackLeader []core.StreamID // see int(ruleElectAfterRemoval)
 
 	a, b  *Catalog
 	runs  uint64
@@ -128,7 +128,7 @@ func (w *world) step(t fataler, command []byte) {
 		if w.gone[id] {
 			t.Fatalf("stream %d came back", id)
 		}
-		if kind(command[1]) == kindRemove && len(before[id].doubt) > 0 && w.a.version < electAfterRemovalFrom {
+		if kind(command[1]) == kindRemove && len(before[id].doubt) > 0 && !w.a.has(ruleElectAfterRemoval) {
 			w.mayLackLeader = append(w.mayLackLeader, id)
 		}
 		if w.a.streams[id].Leader != 0 || !slices.Contains(w.mayLackLeader, id) {
@@ -165,13 +165,13 @@ func (w *world) told(t fataler) {
 // check holds one stream against what must be true of it at any time.
 func check(t fataler, c *Catalog, st *stream) {
 	fail := func(why string) { t.Fatalf("%s: %s", why, c.DescribeStream(st.ID)) }
-	if why := c.wrong(&stream{Stream: &core.Stream{Definition: st.Definition, ID: 0, Leader: st.Leader,
+	if why := c.checkpoint().wrong(&stream{Stream: &core.Stream{Definition: st.Definition, ID: 0, Leader: st.Leader,
 		Members: st.Members, Changing: st.Changing, From: st.From}, lead: st.lead, to: st.to, want: st.want,
 		doubt: st.doubt, told: st.told}); why != "" && why != "duplicate or unnamed stream" {
 		fail(why)
 	}
 	for i, m := range st.Members {
-		if j := st.memberOn(m.Node); j != i {
+		if j := st.MemberOn(m.Node); j != i {
 			fail("two copies on one node")
 		}
 	}
@@ -191,8 +191,8 @@ func check(t fataler, c *Catalog, st *stream) {
 		fail("who leads is not there")
 	case st.Leader != 0 && len(st.doubt) > 0:
 		fail("it is led in doubt")
-	case st.Leader == 0 && len(st.doubt) == 0 && st.Epoch != epochMax && c.candidate(st) != 0 &&
-		(st.inSync(c.candidate(st)) || st.IsEligible(c.candidate(st))):
+	case st.Leader == 0 && len(st.doubt) == 0 && st.Epoch != epochMax && c.elections().candidate(st) != 0 &&
+		(st.inSync(c.elections().candidate(st)) || st.IsEligible(c.elections().candidate(st))):
 		fail("it could be led")
 	case c.waiting.has(st.ID) != (len(st.doubt) > 0):
 		fail("it waits for nothing")
@@ -217,7 +217,7 @@ func (w *world) compare(t fataler, k kind, was, st *stream) {
 	if st.Leader == 0 || st.lead == lead || k == kindInSync || k == kindChanged {
 		return
 	}
-	compared := len(was.doubt) > 0 && w.a.version >= core.EligibleVersion && slices.ContainsFunc(was.Members, func(m core.Member) bool {
+	compared := len(was.doubt) > 0 && w.a.has(ruleEligibleLeaders) && slices.ContainsFunc(was.Members, func(m core.Member) bool {
 		return was.hasCommitted(m.Disk) // the new leader's log contains that replica's
 	})
 	if !was.inSync(st.lead) && !was.IsEligible(st.lead) && !compared && w.losses[st.ID] != st.lead {

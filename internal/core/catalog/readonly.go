@@ -9,7 +9,7 @@ import (
 
 // protects returns why a link forbids a change, or the zero Result. See core.ReadOnlyKey and core.Change.Copied.
 func (d *draft) protects(ch *core.Change) Result {
-	if ch.Copied || ch.Check || d.c.version < core.LinksVersion {
+	if ch.Copied || ch.Check || !d.c.has(ruleLinks) {
 		return Result{}
 	}
 	if ch.Stream != "" && (ch.Alter == nil || ch.To != "") && d.stream(ch.Stream).role != core.RoleOwn {

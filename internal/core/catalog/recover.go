@@ -6,6 +6,11 @@ import (
 	"trine/internal/core"
 )
 
+// survivors adapts a catalog to the nodes that remain after the loss of a majority.
+type survivors struct{ *Catalog }
+
+func (c *Catalog) survivors() survivors { return survivors{c} }
+
 // Remain is what is left of a stream on the disks of the survivors.
 type Remain struct {
 	Disk  core.DiskID    // of the copy that continues; 0: there is none
@@ -31,9 +36,9 @@ func (c *Catalog) Recover(r *Recovery) (n *Catalog, renewed []core.StreamID, err
 	if n, err = Decode(c.Encode()); err != nil {
 		return nil, nil, err
 	}
-	n.cluster, n.applied, n.unfinished, n.uneven = r.Cluster, r.Index, false, n.version > 1
+	n.cluster, n.applied, n.unfinished, n.uneven = r.Cluster, r.Index, false, n.has(ruleMembership)
 	for _, m := range r.Nodes {
-		n.survives(m)
+		n.survivors().survives(m)
 	}
 	lost := func(id core.NodeID) bool {
 		return !slices.ContainsFunc(r.Nodes, func(m core.Member) bool { return m.Node == id })
@@ -43,32 +48,32 @@ func (c *Catalog) Recover(r *Recovery) (n *Catalog, renewed []core.StreamID, err
 			n.end(run{id, n.nodes[id].Incarnation})
 		}
 	}
-	n.forgetWitnesses(lost)
-	n.votesAlone(r.Voter)
+	n.membership().forgetWitnesses(lost)
+	n.survivors().votesAlone(r.Voter)
 	for _, id := range slices.Clone(n.ids.list()) {
 		st := n.streams[id]
 		if id != core.CatalogStream && r.Remains(id).Loss != 0 {
-			n.noteLoss(st, 0, r.Remains(id).Loss)
+			n.lossRecords().noteLoss(st, 0, r.Remains(id).Loss)
 		}
 		switch {
 		case id == core.CatalogStream:
-		case n.concerns(st, lost):
-			n.goesOn(st, r, lost)
+		case n.survivors().concerns(st, lost):
+			n.survivors().goesOn(st, r, lost)
 			renewed = append(renewed, id)
 		case !st.Policy.Raft(): // the lost nodes may have agreed on other leaders
 			n.edit(st).Epoch = r.beyond(st.Epoch)
-			n.clearEligible(st)
-			n.allowTruncation(st, st.Epoch)
-		case n.version >= core.LinksVersion: // its new revision outranks any role that only its log remembers
+			n.elections().clearEligible(st)
+			n.elections().allowTruncation(st, st.Epoch)
+		case n.has(ruleLinks): // its new revision outranks any role that only its log remembers
 			n.edit(st)
 		}
 	}
 	for _, id := range slices.Clone(n.nodeIDs) {
 		if lost(id) {
-			n.forgetNode(id)
+			n.survivors().forgetNode(id)
 		}
 	}
-	n.recordLosses(n.changed.losses)
+	n.lossRecords().recordLosses(n.changed.losses)
 	n, err = Decode(n.Encode()) // which validates it, and rebuilds the counts and indexes
 	return n, renewed, err
 }
@@ -77,75 +82,75 @@ func (c *Catalog) Recover(r *Recovery) (n *Catalog, renewed []core.StreamID, err
 func (r *Recovery) beyond(e core.Epoch) core.Epoch { return min(e, epochMax-1-r.Epochs) + r.Epochs }
 
 // survives makes a survivor known with the disk that it has.
-func (c *Catalog) survives(m core.Member) {
-	n := c.nodes[m.Node]
+func (sv survivors) survives(m core.Member) {
+	n := sv.nodes[m.Node]
 	if n == nil {
-		n = c.addNode(m.Node)
+		n = sv.addNode(m.Node)
 	}
 	if n.alive && n.Disk != m.Disk {
-		c.end(run{m.Node, n.Incarnation})
+		sv.end(run{m.Node, n.Incarnation})
 	}
 	if n.Disk != m.Disk {
-		c.endSuspension(n)
+		sv.membership().endSuspension(n)
 		n.Disk, n.Incarnation, n.alive = m.Disk, 0, false
 	}
 	n.leaving, n.decided = false, decided{}
-	c.disks[m.Disk] = m.Node
+	sv.disks[m.Disk] = m.Node
 }
 
 // votesAlone makes one disk the catalog's only voter; others join it as in a new cluster.
-func (c *Catalog) votesAlone(d core.DiskID) {
-	st := c.streams[core.CatalogStream]
-	s := c.edit(st)
+func (sv survivors) votesAlone(d core.DiskID) {
+	st := sv.streams[core.CatalogStream]
+	s := sv.edit(st)
 	s.Policy, s.At, st.seen = core.Majority(votersMax), nil, 0
 	st.setFirst(nil)
-	c.heads(st, nil)
-	c.place(st, []core.Member{{Node: c.disks[d], Disk: d, InSync: true}})
+	sv.moves().heads(st, nil)
+	sv.place(st, []core.Member{{Node: sv.disks[d], Disk: d, InSync: true}})
 }
 
 // concerns reports whether a stream has, had or shall have a copy on a node or disk that is lost.
-func (c *Catalog) concerns(st *stream, lost func(core.NodeID) bool) bool {
-	return slices.ContainsFunc(st.Members, func(m core.Member) bool { return !c.bound(m.Disk) || lost(m.Node) }) ||
+func (sv survivors) concerns(st *stream, lost func(core.NodeID) bool) bool {
+	return slices.ContainsFunc(st.Members, func(m core.Member) bool { return !sv.bound(m.Disk) || lost(m.Node) }) ||
 		slices.ContainsFunc(slices.Concat(st.At, st.to, st.From), lost)
 }
 
 // goesOn has a stream go on with what is left of it.
-func (c *Catalog) goesOn(st *stream, r *Recovery, lost func(core.NodeID) bool) {
+func (sv survivors) goesOn(st *stream, r *Recovery, lost func(core.NodeID) bool) {
 	left := r.Remains(st.ID)
-	s := c.edit(st)
+	s := sv.edit(st)
 	s.At = slices.DeleteFunc(slices.Clone(s.At), lost)
 	if len(s.At) == 0 {
 		s.At = nil
 	}
-	c.heads(st, nil)
+	sv.moves().heads(st, nil)
 	ms := slices.DeleteFunc(slices.Clone(s.Members),
-		func(m core.Member) bool { return lost(m.Node) || !c.bound(m.Disk) })
+		func(m core.Member) bool { return lost(m.Node) || !sv.bound(m.Disk) })
 	if left.Disk == 0 { // who is a member had nothing yet
-		left.Disk = firstDisk(ms, c.leastLoaded(r))
+		left.Disk = firstDisk(ms, sv.leastLoaded(r))
 	}
 	if !slices.ContainsFunc(ms, func(m core.Member) bool { return m.Disk == left.Disk }) {
-		ms = append(ms, core.Member{Node: c.disks[left.Disk], Disk: left.Disk})
+		ms = append(ms, core.Member{Node: sv.disks[left.Disk], Disk: left.Disk})
 	}
 	for i := range ms {
 		ms[i].InSync = ms[i].Disk == left.Disk
 	}
 	st.doubt, st.told = nil, nil
 	st.setFirst(nil)
-	c.clearEligible(st)
-	c.noteFailover(st, left.Disk)
-	c.leads(st, 0)
-	c.place(st, ms)
+	sv.elections().clearEligible(st)
+	sv.elections().noteFailover(st, left.Disk)
+	sv.leads(st, 0)
+	sv.place(st, ms)
 	s.Epoch = r.beyond(max(s.Epoch, st.seen, left.Epoch))
-	c.recordTruncation(st, s.Epoch)
+	sv.elections().recordTruncation(st, s.Epoch)
 	if s.Policy.Raft() { // its group begins anew, with one voter that has all of the log
 		s.Gen++
 		st.seal, st.seen = left.Index, 0
 		st.setFirst(slices.Clone(ms))
 		return
 	}
-	c.leads(st, left.Disk)
-	if s.Leader = 0; c.standing(left.Disk) {
-		s.Leader = c.disks[left.Disk]
+	sv.leads(st, left.Disk)
+	if s.Leader = 0; sv.standing(left.Disk) {
+		s.Leader = sv.disks[left.Disk]
 	}
 }
 
@@ -157,10 +162,10 @@ func firstDisk(ms []core.Member, none core.DiskID) core.DiskID {
 }
 
 // leastLoaded gives the survivor with the fewest copies.
-func (c *Catalog) leastLoaded(r *Recovery) core.DiskID {
+func (sv survivors) leastLoaded(r *Recovery) core.DiskID {
 	best := r.Voter
 	for _, m := range r.Nodes {
-		if c.on[m.Disk].size() < c.on[best].size() {
+		if sv.on[m.Disk].size() < sv.on[best].size() {
 			best = m.Disk
 		}
 	}
@@ -168,14 +173,14 @@ func (c *Catalog) leastLoaded(r *Recovery) core.DiskID {
 }
 
 // forgetNode takes a node out of which no stream has a copy any more.
-func (c *Catalog) forgetNode(id core.NodeID) {
-	for d, of := range c.disks {
+func (sv survivors) forgetNode(id core.NodeID) {
+	for d, of := range sv.disks {
 		if of == id {
-			delete(c.disks, d)
+			delete(sv.disks, d)
 		}
 	}
-	delete(c.nodes, id)
-	c.nodeIDs = slices.DeleteFunc(c.nodeIDs, func(o core.NodeID) bool { return o == id })
+	delete(sv.nodes, id)
+	sv.nodeIDs = slices.DeleteFunc(sv.nodeIDs, func(o core.NodeID) bool { return o == id })
 }
 
 // Home gives the copy that leads a leader-follower stream, or for which it waits; 0 under Raft.

@@ -9,7 +9,7 @@ import (
 	"trine/internal/core/wire"
 )
 
-// From cluster version 2 on a run is registered with the run of its disk, and the catalog remembers
+// A run is registered with the run of its disk, and the catalog remembers
 // each disk's last one. A disk that was put back from an older copy does not know that one: it has
 // forgotten what it acknowledged, and is refused. It comes back as another disk, which counts nowhere,
 // votes for nobody, and is filled from others; what only the old one had waits for an operator.
@@ -47,7 +47,8 @@ func (r *registering) fields(w *wire.Coder) {
 	w.Flag(15, &r.Itemized)
 }
 
-// RegisterRun begins a run of a node as Register does, and of its disk.
+// RegisterRun returns the command that registers a process, and ends any earlier one of its node. An unknown node joins
+// the cluster. An unknown disk replaces the node's disk, provided that the process on that one is fenced.
 func RegisterRun(p core.Peer, r Registration) []byte {
 	x := registering{Peer: p, Registration: r, unflushed: uint32(len(r.Unflushed))}
 	x.Damaged = slices.Concat(r.Damaged, r.Unflushed)
@@ -57,7 +58,7 @@ func RegisterRun(p core.Peer, r Registration) []byte {
 	return later(kindRegisterRun, x.fields)
 }
 
-func (c *Catalog) applyRegisterRun(in *reader) Result {
+func (mb membership) applyRegisterRun(in *reader) Result {
 	var x registering
 	if !in.fields(x.fields) {
 		return in.invalid()
@@ -70,16 +71,16 @@ func (c *Catalog) applyRegisterRun(in *reader) Result {
 			x.Addresses[a.name] = a.at
 		}
 	}
-	was := c.witnesses
-	if res := c.asWitness(x.Peer, x.Witness); res.Kind != core.OK {
+	was := mb.witnesses
+	if res := mb.asWitness(x.Peer, x.Witness); res.Kind != core.OK {
 		return res
 	}
-	res := c.begins(x.Peer, &x.Registration)
+	res := mb.begins(x.Peer, &x.Registration)
 	if res.Kind != core.OK {
-		c.witnesses = was
+		mb.witnesses = was
 	} else {
 		say := Supporting(x.Peer, x.Newest, x.Release)
-		c.putDocument(&say)
+		mb.putDocument(&say)
 	}
 	return res
 }
@@ -141,17 +142,17 @@ func (r *diskRun) fields(w *wire.Coder) {
 }
 
 // runFields are the disks' last runs, in the order of the disks.
-func (c *Catalog) runFields(w *wire.Coder) {
+func (cp checkpoint) runFields(w *wire.Coder) {
 	var rs []diskRun
 	if !w.Reading() {
-		for _, d := range slices.Sorted(maps.Keys(c.diskRuns)) {
-			if r := c.lastRun(d); r != 0 {
+		for _, d := range slices.Sorted(maps.Keys(cp.diskRuns)) {
+			if r := cp.lastRun(d); r != 0 {
 				rs = append(rs, diskRun{d, r})
 			}
 		}
 	}
 	wire.List(w, 2, &rs, (*diskRun).fields)
 	for _, r := range rs {
-		c.diskRuns[r.disk] = r.run
+		cp.diskRuns[r.disk] = r.run
 	}
 }

@@ -21,8 +21,8 @@ func (r *renaming) fields(w *wire.Coder) {
 	})
 }
 
-// Renames reports whether changes give streams other names, which needs cluster version 2.
-func Renames(cs []core.Change) bool {
+// renames reports whether changes give streams other names.
+func renames(cs []core.Change) bool {
 	return slices.ContainsFunc(cs, func(ch core.Change) bool { return ch.To != "" })
 }
 
@@ -37,35 +37,35 @@ func rename(put []byte, cs []core.Change) []byte {
 	return later(kindRename, r.fields)
 }
 
-func (c *Catalog) applyRename(in *reader) Result {
+func (up updates) applyRename(in *reader) Result {
 	var r renaming
 	if !in.fields(r.fields) {
 		return in.invalid()
 	}
-	return c.applyEnclosed(in, r.put, r.names)
+	return up.applyEnclosed(in, r.put, r.names)
 }
 
 // applyEnclosed carries out the Put that is inside the command in.
-func (c *Catalog) applyEnclosed(in *reader, put []byte, additions []addition) Result {
+func (up updates) applyEnclosed(in *reader, put []byte, additions []addition) Result {
 	if len(put) < 2 || put[0] != version || kind(put[1]) != kindPut {
 		in.Fail("command contains no changes")
 		return in.invalid()
 	}
-	return c.applyChanges(newReader(put[2:]), additions)
+	return up.applyChanges(newReader(put[2:]), additions)
 }
 
 // renameStream changes the name of a stream. It loses its owner, unless it is a queue that is being replaced.
-func (c *Catalog) renameStream(st *stream, to string, a *core.Alteration) {
+func (up updates) renameStream(st *stream, to string, a *core.Alteration) {
 	var owner core.Owner
 	if a.Queue != nil && a.Queue.Replaced {
 		owner = st.Owner
-	} else if o := c.owned[runOf(st.Owner)]; o != nil {
+	} else if o := up.owned[runOf(st.Owner)]; o != nil {
 		o.streams.remove(st.ID)
 	}
-	c.names.Delete(st.Name)
-	s := c.edit(st)
+	up.names.Delete(st.Name)
+	s := up.edit(st)
 	s.Name, s.Owner = to, owner
-	c.names.Put(to, st)
+	up.names.Put(to, st)
 }
 
 // renamed checks that a stream may have another name, as a draft has it.

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 // startNew adds a node without making a plan.
@@ -15,10 +16,10 @@ func (z *zonedCluster) startNew(zone string) core.NodeID {
 }
 
 // planOnly applies plans while no replica catches up, and returns the number of moves.
-func (z *zonedCluster) planOnly(with Planning) (moves int) {
+func (z *zonedCluster) planOnly(with planner.Input) (moves int) {
 	z.t.Helper()
 	for range 100 {
-		plan, any := z.c.Plan(with)
+		plan, any := planner.Plan(z.c.View(), with)
 		if !any {
 			return moves
 		}
@@ -29,8 +30,8 @@ func (z *zonedCluster) planOnly(with Planning) (moves int) {
 	return 0
 }
 
-// convergeWith is converge for another Planning.
-func (z *zonedCluster) convergeWith(with Planning) {
+// convergeWith is converge for another planner.Input.
+func (z *zonedCluster) convergeWith(with planner.Input) {
 	for z.planOnly(with); z.catchUp(0); {
 		z.planOnly(with)
 	}
@@ -83,7 +84,7 @@ func TestAddedRaftReplicasCountAgainstTheLimit(t *testing.T) {
 
 // Later cluster versions cancel such moves.
 func TestMovesToAnAbsentNodeDoNotBlockOthers(t *testing.T) {
-	z := newZonedCluster(t, core.SafeMovesVersion-1, "aaabb")
+	z := newZonedCluster(t, int(ruleSafeMoves)-1, "aaabb")
 	z.addPartitions(0, 30, core.Majority(3))
 	lost := z.startNew("c")
 	with := planning(z.c)
@@ -103,7 +104,7 @@ func TestMovesToAnAbsentNodeDoNotBlockOthers(t *testing.T) {
 	}
 	z.must(Drain(core.Draining{Node: 1}))
 	z.convergeWith(with)
-	if left := z.c.Leaving(1, with).Copies; left > stuck {
+	if left := planner.Leaving(z.c.View(), 1, with).Copies; left > stuck {
 		t.Errorf("%d replicas remain on the drained node, want at most %d", left, stuck)
 	}
 }

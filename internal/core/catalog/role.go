@@ -8,7 +8,7 @@ import (
 	"trine/internal/core/wire"
 )
 
-// linkedPut is a Put whose changes have fields that came with core.LinksVersion.
+// linkedPut is a Put whose changes have fields that kindPut cannot encode.
 type linkedPut struct {
 	put       []byte // a command of kindPut, which lacks them
 	additions []addition
@@ -27,8 +27,8 @@ type addition struct {
 	origin uint64
 	change *core.RoleChange
 
-	condition  *core.Condition // from core.ConditionsVersion on
-	restoredAt core.Stamp      // from core.SafeDefaultsVersion on
+	condition  *core.Condition
+	restoredAt core.Stamp // from core.SafeDefaultsVersion on
 }
 
 func (p *linkedPut) fields(w *wire.Coder) {
@@ -77,14 +77,14 @@ func (a *addition) addTo(ch *core.Change) bool {
 		(!a.check || ch.Define == nil && ch.Stream == "") && (a.check || a.condition == nil)
 }
 
-// UsesLinks reports whether changes require core.LinksVersion.
-func UsesLinks(cs []core.Change) bool {
+// usesLinks reports whether changes have fields that only a linkedPut can encode.
+func usesLinks(cs []core.Change) bool {
 	return slices.ContainsFunc(cs, func(ch core.Change) bool {
 		return additionOf(&ch) != addition{to: ch.To} || ch.Key == core.ReadOnlyKey
 	})
 }
 
-// linked returns the command for changes of which UsesLinks is true.
+// linked returns the command for changes of which usesLinks is true.
 func linked(put []byte, cs []core.Change) []byte {
 	p := linkedPut{put: put, additions: make([]addition, 0, usualAdditions)}
 	for i := range cs {
@@ -96,15 +96,12 @@ func linked(put []byte, cs []core.Change) []byte {
 	return later(kindLinkedPut, p.fields)
 }
 
-func (c *Catalog) applyLinkedPut(in *reader) Result {
+func (up updates) applyLinkedPut(in *reader) Result {
 	p := linkedPut{additions: make([]addition, 0, usualAdditions)}
 	if !in.fields(p.fields) {
 		return in.invalid()
 	}
-	if c.version < core.LinksVersion {
-		return refused(core.Invalid, "", "%s", core.NeedsVersion("", core.LinksVersion).Detail)
-	}
-	return c.applyEnclosed(in, p.put, p.additions)
+	return up.applyEnclosed(in, p.put, p.additions)
 }
 
 func checkRole(name string, r *core.RoleChange) Result {
@@ -135,25 +132,25 @@ func (d *draft) changesRole(name string, r *core.RoleChange) Result {
 
 // changeRole changes the role of a stream that is being edited. A higher epoch keeps a leader-follower stream's
 // leader. Under Raft, it is the lowest term that the leader may keep.
-func (c *Catalog) changeRole(s *core.Stream, r *core.RoleChange) {
+func (up updates) changeRole(s *core.Stream, r *core.RoleChange) {
 	if s.Role == r.Role {
 		return
 	}
 	takeover := s.Role == core.RoleFollowing && r.Role == core.RoleOwn
 	if takeover {
-		s.Takeover = &core.Takeover{RoleChange: *r, Revision: c.revision()}
+		s.Takeover = &core.Takeover{RoleChange: *r, Revision: up.revision()}
 		s.Epoch = max(s.Epoch, r.EpochMin)
 	}
 	if r.Role == core.RoleFollowing { // from now on, positions come from the other cluster
 		s.Truncations = nil
 	}
-	s.Role, s.RoleRevision = r.Role, c.revision()
+	s.Role, s.RoleRevision = r.Role, up.revision()
 	if takeover && r.Redeliver { // a promotion
-		st := c.streams[s.ID]
-		c.noteLoss(st, 0, core.LossPromotion)
-		if c.version >= core.LossesVersion && r.EpochMin > 0 {
+		st := up.streams[s.ID]
+		up.lossRecords().noteLoss(st, 0, core.LossPromotion)
+		if up.has(ruleLosses) && r.EpochMin > 0 {
 			// Copied positions can be beyond the end of the log, which may be unavailable until much later.
-			c.recordTruncation(st, r.EpochMin)
+			up.elections().recordTruncation(st, r.EpochMin)
 		}
 	}
 }
@@ -181,7 +178,7 @@ func (r *streamRole) fields(w *wire.Coder) {
 	wire.Int(w, 7, &r.restoredAt)
 }
 
-func (c *Catalog) roleFields(w *wire.Coder, n wire.Number, streams []*stream) {
+func (cp checkpoint) roleFields(w *wire.Coder, n wire.Number, streams []*stream) {
 	var all []streamRole
 	for _, st := range streams {
 		if st.Role != core.RoleOwn || st.RoleRevision != st.Created || st.Origin != 0 || st.RestoredAt != 0 {
@@ -192,7 +189,7 @@ func (c *Catalog) roleFields(w *wire.Coder, n wire.Number, streams []*stream) {
 		return
 	}
 	for _, r := range all {
-		s := c.streams[r.id]
+		s := cp.streams[r.id]
 		if s == nil || max(r.role, r.initial) > core.RoleFenced {
 			w.Fail(fmt.Errorf("stream %d is unknown, or has the unknown role %d", r.id, r.role))
 			return

@@ -101,7 +101,7 @@ func TestInvalidRoleChangesAreRefused(t *testing.T) {
 }
 
 func TestRolesRequireTheirClusterVersion(t *testing.T) {
-	c := newZonedCluster(t, core.LinksVersion-1, "---").c
+	c := newZonedCluster(t, int(ruleLinks)-1, "---").c
 	if k := putKind(t, c, defineAs("s", core.RoleFollowing)); k != core.Invalid || c.ByName("s") != nil {
 		t.Errorf("got %v and the stream %v", k, c.ByName("s"))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 // The files in testdata/scenarios are tables of rules. A block begins with its set-up, and each line that starts with
@@ -204,7 +205,7 @@ func (s *scenario) checkInvariants() {
 		}
 	}
 	for _, st := range s.c.streams {
-		if st.Leader != 0 || s.c.version >= electAfterRemovalFrom {
+		if st.Leader != 0 || s.c.has(ruleElectAfterRemoval) {
 			check(s.t, s.c, st)
 		}
 		for i := 1; i < len(st.Truncations); i++ {
@@ -265,7 +266,7 @@ func (s *scenario) query(verb string, a step) (answer string, known bool) {
 	case "layout":
 		var parts []string
 		for _, st := range c.List("") {
-			parts = append(parts, digits(nodesOf(st.Members)))
+			parts = append(parts, digits(core.NodesOf(st.Members)))
 		}
 		return strings.Join(parts, " "), true
 	case "changes":
@@ -287,13 +288,13 @@ func (s *scenario) query(verb string, a step) (answer string, known bool) {
 	case "stranded":
 		return joined(s.namesOf(c.Stranded())), true
 	case "standing":
-		return digits(nodesOf(c.Standing(st.ID))), true
+		return digits(core.NodesOf(c.Standing(st.ID))), true
 	case "heir":
 		return fmt.Sprint(c.Heir(st.ID)), true
 	case "home":
 		return fmt.Sprint(c.Home(st.ID), c.Lead(st.ID)), true
 	case "first":
-		return fmt.Sprint(digits(nodesOf(c.First(st.ID))), " led by ", c.FirstLeader(st).Node), true
+		return fmt.Sprint(digits(core.NodesOf(c.First(st.ID))), " led by ", c.FirstLeader(st).Node), true
 	case "saw":
 		return fmt.Sprint(c.Saw(s.peer(node, a), st)), true
 	case "pinned":
@@ -301,9 +302,9 @@ func (s *scenario) query(verb string, a step) (answer string, known bool) {
 	case "review": // whether the planner has to check the balance, and for which nodes only
 		return fmt.Sprint(c.uneven, c.returned), true
 	case "needsusage":
-		return fmt.Sprint(c.NeedsUsage(s.with)), true
+		return fmt.Sprint(planner.NeedsUsage(c.View(), s.with)), true
 	case "leaving":
-		l := c.Leaving(node, s.with)
+		l := planner.Leaving(c.View(), node, s.with)
 		return fmt.Sprintf("%d replicas, %d led, %d moving, %d stuck %v, votes %v", l.Copies, l.Leads, l.Moving, l.Held, l.Stuck, l.Votes), true
 	case "repair":
 		r := c.Repair(node)
@@ -318,7 +319,7 @@ func (s *scenario) query(verb string, a step) (answer string, known bool) {
 	return "", false
 }
 
-func (s *scenario) describePlan(plan Arrangement) string {
+func (s *scenario) describePlan(plan core.Arrangement) string {
 	var parts []string
 	for _, m := range plan.Moves {
 		text := s.c.Stream(m.Stream).Name + ">" + digits(m.To)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 // perform carries out a step that is not a query. A step with several nodes or streams returns the last output.
@@ -54,13 +55,13 @@ func (s *scenario) perform(verb string, a step) (out string) {
 	case "vote":
 		return s.do("voters", Vote(a.list()))
 	case "arrangevoters":
-		return s.do("voters", Arrange(Arrangement{Voters: a.list()}))
+		return s.do("voters", Arrange(core.Arrangement{Voters: a.list()}))
 	case "raise":
 		return s.do(name, Raise(core.Raise{To: int(a.or("to", 0)), Without: a.list()}))
 	case "delay":
 		return s.do(name, SetRepairDelay(a.numbers[0]*1000))
 	case "plan":
-		plan, any := s.c.Plan(s.with)
+		plan, any := planner.Plan(s.c.View(), s.with)
 		if out = s.describePlan(plan); any != (out != "none") {
 			s.t.Fatalf("Plan returns %v with the plan: %s", any, out)
 		}
@@ -125,12 +126,12 @@ func (s *scenario) streamCommand(verb string, st *core.Stream, a step) []byte {
 	case "move": // by an operator
 		return Move(st.Name, a.list())
 	case "arrange": // by the planner
-		return Arrange(Arrangement{Moves: []Relocation{{Stream: st.ID, Revision: st.Revision - core.Revision(a.num("age")), To: a.list(),
+		return Arrange(core.Arrangement{Moves: []core.Relocation{{Stream: st.ID, Revision: st.Revision - core.Revision(a.num("age")), To: a.list(),
 			Repair: a.has("repair"), Cancel: a.str("cancel")}}})
 	}
 	// The end of a mode change, in which the listed nodes have the whole log.
 	k := KindChange{Stream: st.ID, Gen: st.Gen, Seal: core.Index(a.num("seal")), Floor: core.Epoch(a.num("floor"))}
-	members := nodesOf(st.Members)
+	members := core.NodesOf(st.Members)
 	if a.has("members") {
 		members = step{numbers: []int64{a.num("members")}}.list()
 	}

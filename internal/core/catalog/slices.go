@@ -56,7 +56,7 @@ func (c *Catalog) Continue(limit int) []byte {
 			p.call()
 		}
 	}
-	c.recordLosses(c.changed.losses)
+	c.lossRecords().recordLosses(c.changed.losses)
 	result := x.result
 	if result.Revision == 0 {
 		result.Revision = c.revision()

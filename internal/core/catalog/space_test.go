@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 const mib = 1 << 20
@@ -50,7 +51,7 @@ func TestRepairCountsAllMovesAgainstTheFreeSpace(t *testing.T) {
 		t.Errorf("the obstacle is %+v, want 3 replicas that need 262 MiB on node 4", o)
 	}
 	r.with.Usage[4].Free += mib
-	if _, changes := r.c.Plan(r.with); changes {
+	if _, changes := planner.Plan(r.c.View(), r.with); changes {
 		t.Error("a small change of the free space changes the metadata")
 	}
 	r.measure(400 * mib)
@@ -62,7 +63,7 @@ func TestDrainReportsTheSpaceThatItLacks(t *testing.T) {
 	r := newFullCluster(t, core.InSync(3, 2, core.FlushLazy))
 	r.must(Drain(core.Draining{Node: 1}))
 	r.measure(204 * mib)
-	l := r.c.Leaving(1, r.with)
+	l := planner.Leaving(r.c.View(), 1, r.with)
 	if want := "node 4 needs 29 MiB more for a replica of 100 MiB"; l.Held != 4 || !strings.Contains(l.Stuck[0].Why, want) {
 		t.Errorf("got %+v, want 4 replicas with %q", l, want)
 	}
@@ -98,7 +99,7 @@ func TestPlannedMovesAreCanceled(t *testing.T) {
 		},
 		cancelStalled: func(r *repairCluster) {
 			r.with.MovingFor = func(core.StreamID) core.Time { return moveStallMax + 1 }
-			if plan, _ := r.c.Plan(r.with); len(plan.Moves) > 0 {
+			if plan, _ := planner.Plan(r.c.View(), r.with); len(plan.Moves) > 0 {
 				r.t.Errorf("a long move that makes progress is canceled: %+v", plan.Moves)
 			}
 			r.with.Usage[4].Idle = moveStallMax + 1
@@ -115,7 +116,7 @@ func TestPlannedMovesAreCanceled(t *testing.T) {
 			r.planOnly(r.with)
 			r.reload()
 			happen(r)
-			plan, _ := r.c.Plan(r.with)
+			plan, _ := planner.Plan(r.c.View(), r.with)
 			r.must(Arrange(plan))
 			if len(plan.Moves) != 1 || plan.Moves[0].Cancel != reason || r.c.ByName("s").To != nil || !slices.Equal(r.nodes("s"), before) {
 				t.Errorf("%s, %s: planned %+v, which leads to\n%s", reason, p.Mode(), plan.Moves, r.c.Describe())
@@ -204,9 +205,9 @@ func TestReturningNodeIsTheOnlyTargetOfRebalancing(t *testing.T) {
 		r.with.Roomy, r.with.Even = planning(r.c).Roomy, true
 		r.start(1)
 		r.reload()
-		for plan, any := r.c.Plan(r.with); any; plan, any = r.c.Plan(r.with) {
+		for plan, any := planner.Plan(r.c.View(), r.with); any; plan, any = planner.Plan(r.c.View(), r.with) {
 			for _, m := range plan.Moves {
-				if slices.ContainsFunc(m.To, func(id core.NodeID) bool { return id != 1 && r.c.streams[m.Stream].memberOn(id) < 0 }) {
+				if slices.ContainsFunc(m.To, func(id core.NodeID) bool { return id != 1 && r.c.streams[m.Stream].MemberOn(id) < 0 }) {
 					t.Fatalf("%s: %s moves to %v", zones, r.c.DescribeStream(m.Stream), m.To)
 				}
 			}
@@ -224,10 +225,10 @@ func TestUsageIsNeededOnlyIfAReplicaCanMove(t *testing.T) {
 	r := newRepairCluster(t, "---")
 	r.addPartitions(0, 6, core.Majority(3))
 	r.convergeWith(r.with)
-	if r.kill(1); r.c.NeedsUsage(r.with) {
+	if r.kill(1); planner.NeedsUsage(r.c.View(), r.with) {
 		t.Error("the usage is needed although no node can take a replica")
 	}
-	if r.startNew("-"); !r.c.NeedsUsage(r.with) {
+	if r.startNew("-"); !planner.NeedsUsage(r.c.View(), r.with) {
 		t.Error("the usage is not needed although node 4 can take replicas")
 	}
 }

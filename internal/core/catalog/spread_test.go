@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 // loadedCluster is three nodes, of which the first two have six other streams each.
@@ -50,7 +51,7 @@ func (l *loadedCluster) addPartitions(from, to int, policy core.Policy) {
 func (l *loadedCluster) balance() {
 	l.t.Helper()
 	for range 200 {
-		a, any := l.c.Plan(planning(l.c))
+		a, any := planner.Plan(l.c.View(), planning(l.c))
 		if !any {
 			return
 		}
@@ -84,7 +85,7 @@ func TestPartitionsAreSpreadOverUnevenlyLoadedNodes(t *testing.T) {
 	for _, policy := range []core.Policy{core.InSync(1, 1, core.FlushLazy), core.InSync(2, 1, core.FlushLazy),
 		core.InSync(3, 2, core.FlushLazy), core.Majority(3)} {
 		t.Run(fmt.Sprint(policy.Mode(), policy.Copies), func(t *testing.T) {
-			l := newLoadedCluster(t, spreadVersion)
+			l := newLoadedCluster(t, int(ruleTopicSpread))
 			l.addPartitions(0, 7, policy)
 			l.wantEven("created")
 			l.addPartitions(7, 12, policy)
@@ -100,7 +101,7 @@ func TestPartitionsAreSpreadOverUnevenlyLoadedNodes(t *testing.T) {
 
 // Nodes of earlier releases compute the placement too, so it must not change while they may run.
 func TestPlacementIgnoresTopicsBeforeItsClusterVersion(t *testing.T) {
-	l := newLoadedCluster(t, spreadVersion-1)
+	l := newLoadedCluster(t, int(ruleTopicSpread)-1)
 	l.addPartitions(0, 6, core.InSync(3, 2, core.FlushLazy))
 	if leaders, _ := l.perNode(); !slices.Equal(leaders, []int{0, 0, 6}) {
 		t.Errorf("leaders %v, want those of cluster version 4: [0 0 6]", leaders)

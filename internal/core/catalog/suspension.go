@@ -22,7 +22,7 @@ func (s *suspending) fields(w *wire.Coder) {
 }
 
 // Suspend returns a command that is like Fence, but keeps what the connections of the process own: its streams, and
-// its documents whose Owner.Conn is set. It requires core.SuspendVersion.
+// its documents whose Owner.Conn is set.
 func Suspend(p core.Peer) []byte { return later(kindSuspend, (&suspending{Peer: p}).fields) }
 
 // EndSuspension returns the command that removes what a suspended process owns. It has no effect unless the document
@@ -31,32 +31,29 @@ func EndSuspension(n core.NodeID, r core.Revision) []byte {
 	return later(kindSuspend, (&suspending{Peer: core.Peer{Node: n}, ends: r}).fields)
 }
 
-func (c *Catalog) applySuspend(in *reader) Result {
+func (mb membership) applySuspend(in *reader) Result {
 	var s suspending
 	if !in.fields(s.fields) {
 		return in.invalid()
 	}
-	if c.version < core.SuspendVersion {
-		return refused(core.Invalid, "", "%s", core.NeedsVersion("", core.SuspendVersion).Detail)
-	}
 	if s.ends == 0 {
-		return c.fence(s.Peer, true)
+		return mb.fence(s.Peer, true)
 	}
-	if d, _ := c.Document(core.SuspensionKey(s.Node)); d.Revision == s.ends && c.nodes[s.Node] != nil {
-		c.endSuspension(c.nodes[s.Node])
+	if d, _ := mb.Document(core.SuspensionKey(s.Node)); d.Revision == s.ends && mb.nodes[s.Node] != nil {
+		mb.endSuspension(mb.nodes[s.Node])
 	}
 	return Result{}
 }
 
 // suspend removes the claims of a process on jobs and locks, and records its suspension.
-func (c *Catalog) suspend(p core.Peer) {
+func (mb membership) suspend(p core.Peer) {
 	owner := core.Owner{Node: p.Node, Incarnation: p.Incarnation, Conn: core.AllConnections}
-	for _, key := range slices.Sorted(maps.Keys(c.belongings(owner).documents)) {
-		if d, _ := c.documents.Get(key); d.Owner.Conn == 0 {
-			c.putDocument(&core.Change{Key: key})
+	for _, key := range slices.Sorted(maps.Keys(mb.belongings(owner).documents)) {
+		if d, _ := mb.documents.Get(key); d.Owner.Conn == 0 {
+			mb.putDocument(&core.Change{Key: key})
 		}
 	}
-	c.putDocument(&core.Change{Key: core.SuspensionKey(p.Node), Value: []byte{}, Owner: owner})
+	mb.putDocument(&core.Change{Key: core.SuspensionKey(p.Node), Value: []byte{}, Owner: owner})
 }
 
 func (c *Catalog) suspended(n *node) bool {
@@ -66,11 +63,11 @@ func (c *Catalog) suspended(n *node) bool {
 
 // endSuspension removes what a suspended process owns. The streams that wait for its node count as changed, so that
 // their watchers learn that it will not be back soon.
-func (c *Catalog) endSuspension(n *node) {
-	if !c.suspended(n) {
+func (mb membership) endSuspension(n *node) {
+	if !mb.suspended(n) {
 		return
 	}
-	c.end(run{n.Node, n.Incarnation})
-	c.changedNodes()
-	c.eachStream(n.leads.list(), c.touch)
+	mb.end(run{n.Node, n.Incarnation})
+	mb.changedNodes()
+	mb.eachStream(n.leads.list(), mb.touch)
 }

@@ -30,7 +30,7 @@ func TestSuspendedProcessKeepsWhatItsConnectionsOwn(t *testing.T) {
 		connection := core.Owner{Node: 2, Incarnation: 2, Conn: 7}
 		cat := New(7, []core.Member{{Node: 1, Disk: 16, InSync: true}})
 		for i, command := range append([][]byte{
-			Raise(core.Raise{To: core.SuspendVersion}),
+			Raise(core.Raise{To: introduced[kindSuspend]}),
 			Register(core.Peer{Node: 1, Disk: 16, Incarnation: 1}, Registration{}), rejoin,
 			Put(process, []core.Change{{Key: "job", Value: []byte{1}, Owner: owner}, {Key: "member", Value: []byte{1}, Owner: connection},
 				{Define: &core.Definition{Name: "queue", Policy: core.Single(core.FlushLazy), At: []core.NodeID{2}, Owner: connection}}}),
@@ -67,7 +67,7 @@ func TestSuspensionWaitsForLeasesAndItsClusterVersion(t *testing.T) {
 		t.Error("Suspend must count as a fence, and EndSuspension must not")
 	}
 	c := New(7, []core.Member{{Node: 1, Disk: 16}})
-	c.Apply(1, Raise(core.Raise{To: core.SuspendVersion - 1}))
+	c.Apply(1, Raise(core.Raise{To: introduced[kindSuspend] - 1}))
 	c.Apply(2, Register(process, Registration{}))
 	if err := Outcome("apply", c.Apply(3, Suspend(process))); core.KindOf(err) != core.Invalid || !c.Nodes()[0].Alive {
 		t.Errorf("Suspend in an older cluster: %v", err)

@@ -15,9 +15,6 @@ import (
 //
 // Package lease decides when the second step is safe.
 
-// TimeoutVersion is the cluster version from which the failure timeout can be changed.
-const TimeoutVersion = 6
-
 // timeoutChange is one of the two steps.
 type timeoutChange struct {
 	targetMs int64         // of the first step
@@ -54,9 +51,6 @@ func (c *Catalog) applyTimeout(in *reader) Result {
 	var change timeoutChange
 	if !in.fields(change.fields) {
 		return in.invalid()
-	}
-	if c.version < TimeoutVersion {
-		return refused(core.Invalid, "", "%s", core.NeedsVersion("", TimeoutVersion).Detail)
 	}
 	old, revision := c.FailureTimeout()
 	t := old

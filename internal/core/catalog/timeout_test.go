@@ -17,7 +17,7 @@ func TestFailureTimeoutChangesInASafeOrder(t *testing.T) {
 		target, lease, wait core.Time
 	}{
 		1:  {"older cluster", SetTimeout(5000), core.Invalid, 1, 1, 1},
-		2:  {"upgrade", Raise(core.Raise{To: TimeoutVersion}), core.OK, 1, 1, 1},
+		2:  {"upgrade", Raise(core.Raise{To: introduced[kindTimeout]}), core.OK, 1, 1, 1},
 		3:  {"too short", SetTimeout(999), core.Invalid, 1, 1, 1},
 		4:  {"too long", SetTimeout(20001), core.Invalid, 1, 1, 1},
 		5:  {"raise", SetTimeout(9000), core.OK, 9, 1, 9},

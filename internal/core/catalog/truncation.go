@@ -10,25 +10,25 @@ import (
 
 // recordTruncation notes that a log may lack committed records from an epoch on. Queues keep their consumers' state in
 // their own log, and a link copies the same records into a following stream again, so neither needs the note.
-func (c *Catalog) recordTruncation(st *stream, from core.Epoch) {
-	c.allowTruncation(st, from)
-	if c.version < core.TruncationsVersion || st.Queue != nil || st.Role == core.RoleFollowing {
+func (el elections) recordTruncation(st *stream, from core.Epoch) {
+	el.allowTruncation(st, from)
+	if !el.has(ruleTruncations) || st.Queue != nil || st.Role == core.RoleFollowing {
 		return
 	}
 	if n := len(st.Truncations); n > 0 && st.Truncations[n-1].Epoch >= from {
 		return
 	}
-	all := append(slices.Clone(st.Truncations), core.Truncation{Epoch: from, Revision: c.revision()})
+	all := append(slices.Clone(st.Truncations), core.Truncation{Epoch: from, Revision: el.revision()})
 	if len(all) > core.TruncationsMax {
 		all = slices.Delete(all, 1, 2) // a position of a forgotten history goes back to the first truncation
 	}
-	c.edit(st).Truncations = all
+	el.edit(st).Truncations = all
 }
 
 // truncatedByElection notes that a stream's next leader may lack committed records.
-func (c *Catalog) truncatedByElection(st *stream) {
+func (el elections) truncatedByElection(st *stream) {
 	if !st.Policy.Raft() && st.Epoch < epochMax {
-		c.recordTruncation(st, st.Epoch+1)
+		el.recordTruncation(st, st.Epoch+1)
 	}
 }
 
@@ -46,7 +46,7 @@ func (s *streamTruncations) fields(w *wire.Coder) {
 	})
 }
 
-func (c *Catalog) truncationFields(w *wire.Coder, n wire.Number, streams []*stream) {
+func (cp checkpoint) truncationFields(w *wire.Coder, n wire.Number, streams []*stream) {
 	var all []streamTruncations
 	for _, st := range streams {
 		if len(st.Truncations) > 0 {
@@ -57,7 +57,7 @@ func (c *Catalog) truncationFields(w *wire.Coder, n wire.Number, streams []*stre
 		return
 	}
 	for _, t := range all {
-		s := c.streams[t.id]
+		s := cp.streams[t.id]
 		if s == nil {
 			w.Fail(fmt.Errorf("truncations of the unknown stream %d", t.id))
 			return

@@ -77,11 +77,11 @@ func TestOnlyElectionsThatCanLoseRecordsAreTruncations(t *testing.T) {
 		"unclean election": {core.Definition{Policy: unclean},
 			func(tc *truncationCluster) { tc.stop(2); tc.stop(1); tc.start(2, 32, Registration{Clean: true}) }, true},
 	} {
-		for _, version := range []int{core.TruncationsVersion - 1, core.TruncationsVersion} {
+		for _, version := range []int{int(ruleTruncations) - 1, int(ruleTruncations)} {
 			tc := newTruncationCluster(t, version, c.def)
 			c.fault(tc)
 			s := again(t, tc.c).ByName("s")
-			if want := c.truncated && version == core.TruncationsVersion; s.Leader == 0 || s.TruncatedSince(1) != want ||
+			if want := c.truncated && version == int(ruleTruncations); s.Leader == 0 || s.TruncatedSince(1) != want ||
 				s.TruncatedSince(s.Epoch) {
 				t.Errorf("%s in version %d: leader %d in epoch %d has the truncations %v", name, version, s.Leader, s.Epoch, s.Truncations)
 			}
@@ -90,7 +90,7 @@ func TestOnlyElectionsThatCanLoseRecordsAreTruncations(t *testing.T) {
 }
 
 func TestFirstAndLatestTruncationsAreKeptUntilTheStreamFollowsALink(t *testing.T) {
-	tc := newTruncationCluster(t, core.TruncationsVersion, core.Definition{Policy: core.Single(core.FlushLazy)})
+	tc := newTruncationCluster(t, int(ruleTruncations), core.Definition{Policy: core.Single(core.FlushLazy)})
 	var all []core.Truncation
 	for range core.TruncationsMax + 2 {
 		tc.losePower()

@@ -16,8 +16,8 @@ import (
 
 // asWitness notes that a disk is a witness's before its first run begins, or refuses it: what a disk is
 // it stays.
-func (c *Catalog) asWitness(p core.Peer, witness bool) Result {
-	i, is := slices.BinarySearch(c.witnesses, p.Disk)
+func (mb membership) asWitness(p core.Peer, witness bool) Result {
+	i, is := slices.BinarySearch(mb.witnesses, p.Disk)
 	switch {
 	case is && !witness:
 		return refused(core.Denied, "", "the data directory of node %d belongs to a witness; start the node with "+
@@ -25,19 +25,16 @@ func (c *Catalog) asWitness(p core.Peer, witness bool) Result {
 	case is || !witness:
 		return Result{}
 	}
-	res := c.mayWitness(p)
+	res := mb.mayWitness(p)
 	if res.Kind == core.OK {
-		c.witnesses = slices.Insert(slices.Clone(c.witnesses), i, p.Disk)
+		mb.witnesses = slices.Insert(slices.Clone(mb.witnesses), i, p.Disk)
 	}
 	return res
 }
 
-// replacedDisksCountFrom is the cluster version from which replicas on any earlier disk keep a node from becoming a witness.
-const replacedDisksCountFrom = 14
-
 // mayWitness refuses a disk that others count on for messages, or a node that left some elsewhere.
-func (c *Catalog) mayWitness(p core.Peer) Result {
-	n := c.nodes[p.Node]
+func (mb membership) mayWitness(p core.Peer) Result {
+	n := mb.nodes[p.Node]
 	if n == nil {
 		return Result{}
 	}
@@ -46,11 +43,11 @@ func (c *Catalog) mayWitness(p core.Peer) Result {
 			"a witness requires an empty data directory", p.Node)
 	}
 	left := 0
-	for d, owner := range c.disks {
+	for d, owner := range mb.disks {
 		// A last in-sync replica stays on a replaced disk, and a forced election moves it to the node's current one.
-		if d == n.Disk || owner == p.Node && c.version >= replacedDisksCountFrom {
-			left += c.on[d].size()
-			if c.streams[core.CatalogStream].member(d) >= 0 {
+		if d == n.Disk || owner == p.Node && mb.has(ruleReplacedDisksCount) {
+			left += mb.on[d].size()
+			if mb.streams[core.CatalogStream].member(d) >= 0 {
 				left--
 			}
 		}
@@ -73,37 +70,34 @@ func (c *Catalog) Witnesses() []core.DiskID { return c.witnesses }
 
 // witness gives a stream the vote that it shall have beside its copies, or takes it, and says whether
 // that was a change. While copies move or another kind begins it stays as it is.
-func (c *Catalog) witness(st *stream) bool {
+func (pl placement) witness(st *stream) bool {
 	if st.ID == core.CatalogStream || st.to != nil || st.Changing {
 		return false
 	}
 	m := core.Member{}
-	if st.Policy.Raft() && len(st.Members)%2 == 0 && len(c.witnesses) > 0 {
-		if m = c.pickWitness(st.Witness); c.zoned() && len(c.witnesses) > 1 {
-			m = c.remoteWitness(st, m)
+	if st.Policy.Raft() && len(st.Members)%2 == 0 && len(pl.witnesses) > 0 {
+		if m = pl.pickWitness(st.Witness); pl.has(ruleZones) && len(pl.witnesses) > 1 {
+			m = pl.remoteWitness(st, m)
 		}
 	}
 	if m.Disk == st.Witness.Disk {
 		return false
 	}
-	c.edit(st).Witness = m
+	pl.edit(st).Witness = m
 	return true
 }
 
-// neededWitnessStaysFrom is the cluster version from which a witness cannot be drained while streams depend on its vote.
-const neededWitnessStaysFrom = 16
-
 // streamsThatNeedWitness returns the streams that would lose their majority if n were drained, because half of their
 // replicas are down and no other witness can take over.
-func (c *Catalog) streamsThatNeedWitness(n *node) (ids []core.StreamID) {
-	replaces := func(id core.NodeID) bool { return id != n.Node && c.mayVote(id) && c.IsWitness(c.nodes[id].Disk) }
-	if c.version < neededWitnessStaysFrom || !n.alive || !c.IsWitness(n.Disk) || slices.ContainsFunc(c.nodeIDs, replaces) {
+func (mb membership) streamsThatNeedWitness(n *node) (ids []core.StreamID) {
+	replaces := func(id core.NodeID) bool { return id != n.Node && mb.mayVote(id) && mb.IsWitness(mb.nodes[id].Disk) }
+	if !mb.has(ruleNeededWitnessStays) || !n.alive || !mb.IsWitness(n.Disk) || slices.ContainsFunc(mb.nodeIDs, replaces) {
 		return nil
 	}
-	for _, id := range c.ids.list() {
-		st, running := c.streams[id], 0
+	for _, id := range mb.ids.list() {
+		st, running := mb.streams[id], 0
 		for _, m := range st.Members {
-			if c.standing(m.Disk) {
+			if mb.standing(m.Disk) {
 				running++
 			}
 		}
@@ -115,12 +109,12 @@ func (c *Catalog) streamsThatNeedWitness(n *node) (ids []core.StreamID) {
 }
 
 // pickWitness gives the witness that votes now, if its node still has that disk, else the first living one.
-func (c *Catalog) pickWitness(now core.Member) core.Member {
-	if c.IsWitness(now.Disk) && c.bound(now.Disk) && !c.nodes[now.Node].draining {
+func (pl placement) pickWitness(now core.Member) core.Member {
+	if pl.IsWitness(now.Disk) && pl.bound(now.Disk) && !pl.nodes[now.Node].draining {
 		return now
 	}
-	for _, id := range c.nodeIDs {
-		if n := c.nodes[id]; n.alive && !n.draining && c.IsWitness(n.Disk) {
+	for _, id := range pl.nodeIDs {
+		if n := pl.nodes[id]; n.alive && !n.draining && pl.IsWitness(n.Disk) {
 			return core.Member{Node: id, Disk: n.Disk}
 		}
 	}
@@ -129,11 +123,11 @@ func (c *Catalog) pickWitness(now core.Member) core.Member {
 
 // remoteWitness returns the running witness whose zone has the fewest of the stream's replicas. It
 // returns now unless another is better.
-func (c *Catalog) remoteWitness(st *stream, now core.Member) core.Member {
-	at := nodesOf(st.Members)
-	for _, id := range c.nodeIDs {
-		n := c.nodes[id]
-		if now.Disk != 0 && c.mayVote(id) && c.IsWitness(n.Disk) && c.inZone(at, id) < c.inZone(at, now.Node) {
+func (pl placement) remoteWitness(st *stream, now core.Member) core.Member {
+	at := core.NodesOf(st.Members)
+	for _, id := range pl.nodeIDs {
+		n := pl.nodes[id]
+		if now.Disk != 0 && pl.mayVote(id) && pl.IsWitness(n.Disk) && pl.inZone(at, id) < pl.inZone(at, now.Node) {
 			now = core.Member{Node: id, Disk: n.Disk}
 		}
 	}
@@ -141,39 +135,39 @@ func (c *Catalog) remoteWitness(st *stream, now core.Member) core.Member {
 }
 
 // pickVoter gives the node for one more vote in the catalog beside ms: a witness where no other is left.
-func (c *Catalog) pickVoter(ms []core.Member) *node {
-	if n := c.pick(ms); n != nil || len(c.witnesses) == 0 {
+func (pl placement) pickVoter(ms []core.Member) *node {
+	if n := pl.pick(ms); n != nil || len(pl.witnesses) == 0 {
 		return n
 	}
-	w := c.pickWitness(core.Member{})
+	w := pl.pickWitness(core.Member{})
 	if w.Disk == 0 || slices.ContainsFunc(ms, func(m core.Member) bool { return m.Node == w.Node }) {
 		return nil
 	}
-	return c.nodes[w.Node]
+	return pl.nodes[w.Node]
 }
 
 // forgetWitnesses takes the votes of witnesses that are gone for good.
-func (c *Catalog) forgetWitnesses(gone func(core.NodeID) bool) {
-	c.witnesses = slices.DeleteFunc(slices.Clone(c.witnesses), func(d core.DiskID) bool { return gone(c.disks[d]) })
-	for _, id := range c.ids.list() {
-		if st := c.streams[id]; st.Witness.Disk != 0 && !c.IsWitness(st.Witness.Disk) {
-			c.edit(st).Witness = core.Member{}
-			c.witness(st)
+func (mb membership) forgetWitnesses(gone func(core.NodeID) bool) {
+	mb.witnesses = slices.DeleteFunc(slices.Clone(mb.witnesses), func(d core.DiskID) bool { return gone(mb.disks[d]) })
+	for _, id := range mb.ids.list() {
+		if st := mb.streams[id]; st.Witness.Disk != 0 && !mb.IsWitness(st.Witness.Disk) {
+			mb.edit(st).Witness = core.Member{}
+			mb.placement().witness(st)
 		}
 	}
 }
 
 // growVotes gives streams the votes that they shall have, most of them at a time, and counts them.
-func (c *Catalog) growVotes(most int) (n int) {
-	if len(c.witnesses) == 0 {
+func (pl placement) growVotes(most int) (n int) {
+	if len(pl.witnesses) == 0 {
 		return 0
 	}
-	for _, id := range c.ids.list() {
+	for _, id := range pl.ids.list() {
 		if n == most {
-			c.unfinished = true
+			pl.unfinished = true
 			break
 		}
-		if c.witness(c.streams[id]) {
+		if pl.witness(pl.streams[id]) {
 			n++
 		}
 	}
@@ -203,7 +197,7 @@ func (a *attested) fields(w *wire.Coder) {
 }
 
 // votesOfWitnesses writes or reads in which streams witnesses vote.
-func (c *Catalog) votesOfWitnesses(w *wire.Coder, n wire.Number, streams []*stream) {
+func (cp checkpoint) votesOfWitnesses(w *wire.Coder, n wire.Number, streams []*stream) {
 	var all []attested
 	for _, st := range streams {
 		if m := st.Witness; m.Disk != 0 {
@@ -214,8 +208,8 @@ func (c *Catalog) votesOfWitnesses(w *wire.Coder, n wire.Number, streams []*stre
 		return
 	}
 	for _, a := range all {
-		st, of := c.streams[a.stream], c.disks[a.disk]
-		if st == nil || of == 0 || !c.IsWitness(a.disk) {
+		st, of := cp.streams[a.stream], cp.disks[a.disk]
+		if st == nil || of == 0 || !cp.IsWitness(a.disk) {
 			w.Fail(fmt.Errorf("witness assignment refers to an unknown disk (%x) or stream (%d)", uint64(a.disk), a.stream))
 			return
 		}

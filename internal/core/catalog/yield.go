@@ -31,7 +31,7 @@ func (c *Catalog) Heir(id core.StreamID) (heir core.DiskID, now bool) {
 		if m.Disk == st.lead && !drained || i > 0 && stays {
 			break
 		}
-		if m.Disk != st.lead && c.mayTake(st, m.Disk) && !st.IsPartial(m.Disk) {
+		if m.Disk != st.lead && c.elections().mayTake(st, m.Disk) && !st.IsPartial(m.Disk) {
 			return m.Disk, moves || drained
 		}
 	}
@@ -39,11 +39,11 @@ func (c *Catalog) Heir(id core.StreamID) (heir core.DiskID, now bool) {
 }
 
 // mayTake says whether a leader may hand over to a copy.
-func (c *Catalog) mayTake(st *stream, d core.DiskID) bool {
-	return st.inSync(d) && c.standing(d) && c.takes(c.disks[d])
+func (el elections) mayTake(st *stream, d core.DiskID) bool {
+	return st.inSync(d) && el.standing(d) && el.takes(el.disks[d])
 }
 
-func (c *Catalog) applyYield(r *reader) Result {
+func (el elections) applyYield(r *reader) Result {
 	ys := make([]Yielding, r.Count(5))
 	for i := range ys {
 		ys[i] = Yielding{Stream: core.StreamID(r.Uint()), Gen: core.Generation(r.uint32()),
@@ -54,7 +54,7 @@ func (c *Catalog) applyYield(r *reader) Result {
 	}
 	var res Result
 	for i := range ys {
-		if !c.yield(&ys[i]) {
+		if !el.yield(&ys[i]) {
 			res.IDs = append(res.IDs, ys[i].Stream)
 		}
 	}
@@ -62,18 +62,18 @@ func (c *Catalog) applyYield(r *reader) Result {
 }
 
 // yield carries out one item: false where the stream has moved on.
-func (c *Catalog) yield(y *Yielding) bool {
-	st := c.streams[y.Stream]
+func (el elections) yield(y *Yielding) bool {
+	st := el.streams[y.Stream]
 	if st == nil || st.Gen != y.Gen || st.Policy.Raft() || st.Leader == 0 || st.Epoch != y.Epoch ||
-		st.lead == y.To || !c.mayTake(st, y.To) || st.Epoch == epochMax {
+		st.lead == y.To || !el.mayTake(st, y.To) || st.Epoch == epochMax {
 		return false
 	}
 	was := st.lead
 	st.loss.asyncLeader = 0 // the leader keeps running, and reports what it has to discard
-	c.enthrone(st, y.To)
+	el.enthrone(st, y.To)
 	if y.Out {
-		c.leaveInSync(st, st.member(was))
+		el.leaveInSync(st, st.member(was))
 	}
-	c.arrived(st)
+	el.moves().arrived(st)
 	return true
 }

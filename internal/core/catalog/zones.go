@@ -7,10 +7,6 @@ import (
 	"trine/internal/core"
 )
 
-// zoned reports whether commands apply the rules of core.ZonesVersion. Plans need no such check,
-// because their result is part of the command.
-func (c *Catalog) zoned() bool { return c.version >= core.ZonesVersion }
-
 // Zone returns the zone of a node, which is its rack.
 func (c *Catalog) Zone(id core.NodeID) string {
 	if n := c.nodes[id]; n != nil {
@@ -52,21 +48,21 @@ func (c *Catalog) countZones(at []core.NodeID) (n int) {
 // replicas returns how many replicas a stream gets that has those on the nodes at, of which pinned were
 // specified. It is p.Copies except in two sites; see core.Layout.Replicas. A complete placement is kept as given.
 func (c *Catalog) replicas(p core.Policy, pinned, at []core.NodeID) int {
-	if len(c.witnesses) == 0 || !p.Raft() || !c.zoned() || len(pinned) == p.Copies {
+	if len(c.witnesses) == 0 || !p.Raft() || !c.has(ruleZones) || len(pinned) == p.Copies {
 		return p.Copies
 	}
 	return c.layout().Replicas(p, c.countZones(at))
 }
 
 // lacksReplica reports whether a stream with the members ms gets another one.
-func (c *Catalog) lacksReplica(p core.Policy, pinned []core.NodeID, ms []core.Member) bool {
-	return len(ms) < p.Copies || p.Raft() && len(ms) < c.replicas(p, pinned, nodesOf(ms))
+func (pl placement) lacksReplica(p core.Policy, pinned []core.NodeID, ms []core.Member) bool {
+	return len(ms) < p.Copies || p.Raft() && len(ms) < pl.replicas(p, pinned, core.NodesOf(ms))
 }
 
 // reviewZones makes the planner check the spread of all streams, if the cluster has several zones.
 // Streams that were created during an outage, for example, can be repaired when a node returns.
 func (c *Catalog) reviewZones() {
-	if c.zoned() && !c.uneven && c.layout().Zones() > 1 {
+	if c.has(ruleZones) && !c.uneven && c.layout().Zones() > 1 {
 		c.uneven = true
 	}
 }
@@ -85,10 +81,10 @@ func (c *Catalog) mostCrowded(at []core.NodeID, eligible func(i int) bool) int {
 
 // dropCrowded removes members until n are left, so that those remain spread over zones. It removes
 // out-of-sync replicas first, and never the leader, an in-sync preferred leader or a replica in doubt.
-func (c *Catalog) dropCrowded(st *stream, ms []core.Member, n int) []core.Member {
+func (mv moves) dropCrowded(st *stream, ms []core.Member, n int) []core.Member {
 	for _, inSync := range []bool{false, true} {
 		for len(ms) > n {
-			i := c.mostCrowded(nodesOf(ms), func(i int) bool {
+			i := mv.mostCrowded(core.NodesOf(ms), func(i int) bool {
 				m := ms[i]
 				return (i > 0 || !inSync) && m.InSync == inSync && m.Disk != st.lead && !slices.Contains(st.doubt, m.Disk)
 			})
@@ -101,24 +97,19 @@ func (c *Catalog) dropCrowded(st *stream, ms []core.Member, n int) []core.Member
 	return ms
 }
 
-// SetsMinZones reports whether one of the changes has a policy with a minimum number of zones.
-func SetsMinZones(cs []core.Change) bool {
-	return slices.ContainsFunc(cs, func(ch core.Change) bool {
-		return ch.Define != nil && ch.Define.Policy.MinZones != 0 ||
-			ch.Alter != nil && ch.Alter.Policy != nil && ch.Alter.Policy.MinZones != 0
-	})
-}
-
 // checkPolicy rejects an invalid policy. With needZones, it also rejects a minimum number of zones
 // that the cluster does not have.
-func (c *Catalog) checkPolicy(name string, p core.Policy, needZones bool) Result {
+func (up updates) checkPolicy(name string, p core.Policy, needZones bool) Result {
 	if err, invalid := p.Check().(*core.Error); invalid {
 		return refused(core.Invalid, name, "%s", err.Detail)
 	}
-	if p.MinZones == 0 || c.zoned() && !needZones {
+	if p.MinZones > 0 && !up.has(ruleZones) {
+		return tooEarly(name, int(ruleZones))
+	}
+	if p.MinZones == 0 || !needZones {
 		return Result{}
 	}
-	if err := c.layout().CheckMinZones(p.MinZones, c.version); err != nil {
+	if err := up.layout().CheckMinZones(p.MinZones); err != nil {
 		return refused(core.Invalid, name, "%s", err.Detail)
 	}
 	return Result{}
@@ -126,11 +117,11 @@ func (c *Catalog) checkPolicy(name string, p core.Policy, needZones bool) Result
 
 // checkZones rejects a placement whose replicas cannot reach the policy's minimum number of zones.
 // The first replicas are on the nodes at, and the others can be anywhere.
-func (c *Catalog) checkZones(name string, p core.Policy, at []core.NodeID, replicas int) Result {
-	if p.MinZones == 0 || slices.ContainsFunc(at, func(id core.NodeID) bool { return c.nodes[id] == nil }) {
+func (mv moves) checkZones(name string, p core.Policy, at []core.NodeID, replicas int) Result {
+	if p.MinZones == 0 || slices.ContainsFunc(at, func(id core.NodeID) bool { return mv.nodes[id] == nil }) {
 		return Result{}
 	}
-	if zones := c.countZones(at); zones+max(0, replicas-len(at)) < p.MinZones {
+	if zones := mv.countZones(at); zones+max(0, replicas-len(at)) < p.MinZones {
 		return refused(core.Invalid, name, "a minimum of %d zones is required, but nodes %s span only %d; "+
 			"choose nodes in more zones, or lower the minimum", p.MinZones, list(at), zones)
 	}
@@ -141,23 +132,23 @@ func (c *Catalog) checkZones(name string, p core.Policy, at []core.NodeID, repli
 // A restore, which renames its streams, and the end of a forced election may put back a minimum
 // that the cluster does not meet yet. An earlier placement is no reason to reject a minimum: a front
 // end may have accepted it for many streams already, so those that cannot meet it must refuse writes.
-func (c *Catalog) checkAlteration(ch *core.Change, was core.Policy) Result {
+func (up updates) checkAlteration(ch *core.Change, was core.Policy) Result {
 	p, at, replicas := was, ch.Alter.At, len(ch.Alter.At)
 	if ch.Alter.Policy != nil {
 		p, replicas = *ch.Alter.Policy, ch.Alter.Policy.Copies
-		raised := p.MinZones > was.MinZones && ch.To == "" && !c.forcedElection(ch.IfID)
-		if res := c.checkPolicy(ch.Stream, p, raised); res.Kind != core.OK {
+		raised := p.MinZones > was.MinZones && ch.To == "" && !up.forcedElection(ch.IfID)
+		if res := up.checkPolicy(ch.Stream, p, raised); res.Kind != core.OK {
 			return res
 		}
 	}
 	if at == nil || ch.To != "" {
 		return Result{}
 	}
-	return c.checkZones(ch.Stream, p, at, replicas)
+	return up.moves().checkZones(ch.Stream, p, at, replicas)
 }
 
 // forcedElection reports whether a stream has one replica until its policy is restored; see GoesAlone.
-func (c *Catalog) forcedElection(id core.StreamID) bool {
-	_, ok := c.documents.Get(fmt.Sprint(alonePrefix, id))
+func (up updates) forcedElection(id core.StreamID) bool {
+	_, ok := up.documents.Get(fmt.Sprint(alonePrefix, id))
 	return ok
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/planner"
 )
 
 // zonedCluster is a catalog whose nodes are described by one letter each, which is the zone. An
@@ -65,10 +66,10 @@ func (z *zonedCluster) converge() (copied int) {
 	with := planning(z.c)
 	with.Absent, with.Most = func(id core.NodeID) bool { return !z.c.nodes[id].alive }, 8
 	for round := range 2000 {
-		plan, any := z.c.Plan(with)
+		plan, any := planner.Plan(z.c.View(), with)
 		for _, m := range plan.Moves {
 			for _, id := range m.To {
-				if z.c.streams[m.Stream].memberOn(id) < 0 {
+				if z.c.streams[m.Stream].MemberOn(id) < 0 {
 					copied++
 				}
 			}
@@ -218,7 +219,7 @@ func TestSpreadIsRepairedWhenAFullDiskHasRoomAgain(t *testing.T) {
 	full := planning(z.c)
 	full.Roomy = func(id core.NodeID) bool { return id != 4 }
 	for range 50 {
-		if plan, any := z.c.Plan(full); any {
+		if plan, any := planner.Plan(z.c.View(), full); any {
 			z.must(Arrange(plan))
 		}
 		z.catchUp(0)
@@ -331,12 +332,12 @@ func TestFailoverIsSharedByAllSurvivors(t *testing.T) {
 }
 
 func TestFailoverOfExistingTopicsBecomesShared(t *testing.T) {
-	z := newZonedCluster(t, core.ZonesVersion-1, "------")
+	z := newZonedCluster(t, int(ruleZones)-1, "------")
 	z.addPartitions(0, 120, core.InSync(3, 2, core.FlushLazy))
 	if got := z.c.nodes[1].successors; len(got) != 1 {
 		t.Errorf("successors of node 1: %v; want only one, which is the rule of the previous version", got)
 	}
-	z.must(Raise(core.Raise{To: core.ZonesVersion}))
+	z.must(Raise(core.Raise{To: int(ruleZones)}))
 	t.Log(z.converge(), "of 360 replicas copied")
 	z.wantSharedFailover("raised", 5)
 	z.wantEven("raised")
@@ -377,10 +378,10 @@ func TestImpossibleMinZonesIsRejected(t *testing.T) {
 	}
 	z.must(Drain(core.Draining{Node: 3, Fewer: true}))
 	z.converge()
-	if l := z.c.Leaving(3, planning(z.c)); l.Held != 1 || !strings.Contains(l.Stuck[0].Why, "2 zones") {
+	if l := planner.Leaving(z.c.View(), 3, planning(z.c)); l.Held != 1 || !strings.Contains(l.Stuck[0].Why, "2 zones") {
 		t.Errorf("draining the only node of a required zone: %+v", l)
 	}
-	if out := newZonedCluster(t, core.ZonesVersion-1, "ab").apply(define(two)); !strings.Contains(out, "cluster version 6") {
+	if out := newZonedCluster(t, int(ruleZones)-1, "ab").apply(define(two)); !strings.Contains(out, "cluster version 6") {
 		t.Errorf("before its cluster version: %s", out)
 	}
 }
@@ -416,7 +417,7 @@ func TestPlansEndWithZones(t *testing.T) {
 			z.converge()
 		}
 		for _, id := range z.c.ids.list() {
-			at, eligible := nodesOf(z.c.streams[id].Members), z.c.takes
+			at, eligible := core.NodesOf(z.c.streams[id].Members), z.c.takes
 			if id == core.CatalogStream {
 				eligible = z.c.mayVote
 			}

@@ -23,9 +23,6 @@ type Outlook struct {
 	stalledUploads []core.NodeID
 }
 
-// healthReportsSince is the first cluster version whose programs send Health.
-const healthReportsSince = 6
-
 // nodeView is what matters of a node for the streams on it.
 type nodeView struct {
 	id       core.NodeID
@@ -68,7 +65,7 @@ func newOutlook(nodes []core.NodeInfo, metadata MetadataProgress) *Outlook {
 			stalled: h.Disk == core.DiskStalled, full: h.Disk == core.DiskFull, cramped: n.Cramped, reported: h.Reported, cut: h.Unreachable,
 			lone: h.LoneMetadata, drained: n.Draining}
 		o.disks[n.Disk] = v
-		o.unheard = o.unheard || h.Reconnecting || !n.Self && n.Reachable() && !h.Reported && n.Newest >= healthReportsSince
+		o.unheard = o.unheard || h.Reconnecting || !n.Self && n.Reachable() && !h.Reported
 		o.cuts = o.cuts || len(v.cut) > 0
 		if !n.Witness && !n.Draining {
 			o.nodes++

@@ -12,10 +12,10 @@ import (
 // The first byte of a checkpoint. listformat.go describes versions 1 to 3, and blockformat.go versions 4 and 5.
 const (
 	stateVersion         = 1
-	stateVersionTracked  = 2 // from core.QueueTrackingVersion on
-	stateVersionProgress = 3 // from core.ForwardProgressVersion on
-	stateVersionBlocks   = 4 // from core.CompactStateVersion on
-	stateVersionReserved = 5 // from core.ReservationsVersion on
+	stateVersionTracked  = 2
+	stateVersionProgress = 3
+	stateVersionBlocks   = 4
+	stateVersionReserved = 5
 )
 
 // messagesMax is the number of messages above which a range is considered corrupt, instead of allocating its blocks.

@@ -284,7 +284,7 @@ func (q *Queue) Attempting(o core.Offset) bool {
 
 // Forwarded takes the result of a Forwarding, as core.Forward describes it. The cluster's version determines whether
 // the progress of the message is replicated.
-func (q *Queue) Forwarded(o core.Offset, err error, version int) {
+func (q *Queue) Forwarded(o core.Offset, err error) {
 	if !q.Attempting(o) {
 		return
 	}
@@ -296,7 +296,7 @@ func (q *Queue) Forwarded(o core.Offset, err error, version int) {
 		l.says().settle(Forwarded, o, o)
 	case partial != nil:
 		blocked = partial.Blocked
-		l.recordProgress(&q.state, o, partial.Progress, version)
+		l.recordProgress(&q.state, o, partial.Progress)
 	case q.set.ForwardRetry || notAttempted(err):
 		blocked = []core.StreamID{allTargets}
 	case q.set.SetAside && q.state.reason(o) == core.ForwardDeliveryLimit:
@@ -323,13 +323,12 @@ func (q *Queue) Forwarded(o core.Offset, err error, version int) {
 	}
 }
 
-func (l *leader) recordProgress(s *state, o core.Offset, progress string, version int) {
+func (l *leader) recordProgress(s *state, o core.Offset, progress string) {
 	if len(progress) <= len(l.progressOf(s, o)) {
 		return
 	}
-	if l.progress.set(o, o, progress); version >= core.ForwardProgressVersion {
-		l.says().advance(o, o, progress)
-	}
+	l.progress.set(o, o, progress)
+	l.says().advance(o, o, progress)
 }
 
 // backlogOf returns the backlog of a target. A new one is paused.

@@ -16,8 +16,6 @@ type Succession struct {
 	// LeaderDied says that the former leader's node ended while this copy followed it: consumers may
 	// have ended with it.
 	LeaderDied bool
-	// RecordsOrphans is set from core.OrphanedQueueVersion.
-	RecordsOrphans bool
 }
 
 // returnWait is how long a queue that goes with its last consumer waits for one, where that may
@@ -63,7 +61,7 @@ func (l *leader) learn(q *Queue, now core.Now) {
 	use := noteValue(s.sessions[noteUsed])
 	if q.set.AutoDelete && (use == orphaned || use == consumed && by.LeaderDied) {
 		l.removeAt = now.Mono + returnWait
-		if use != orphaned && by.RecordsOrphans { // the leadership may move again before removeAt
+		if use != orphaned { // the leadership may move again before removeAt
 			l.note(noteUsed, orphaned)
 		}
 	}

@@ -19,12 +19,9 @@ func (s *Snapshot) Restore(set core.QueueSettings) *Queue {
 	return &Queue{set: set, state: s.state.clone()}
 }
 
-// Encode returns a checkpoint that all nodes of a cluster version can read with Decode.
-func (s *Snapshot) Encode(clusterVersion int) []byte {
+// Encode returns a checkpoint for Decode.
+func (s *Snapshot) Encode() []byte {
 	own := s.state // lookups change the table's hint
-	if clusterVersion < core.CompactStateVersion {
-		return own.encodeLists()
-	}
 	return own.encodeBlocks()
 }
 

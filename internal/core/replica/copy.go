@@ -226,8 +226,6 @@ type Config struct {
 	Witness bool
 	// Failed says whether a disk's node is declared failed; nil: none is.
 	Failed func(core.DiskID) bool
-	// QuiesceWithoutFailed reports whether all nodes understand a RepQuiet that excludes failed members. It may be nil.
-	QuiesceWithoutFailed func() bool
 	// Exclusion reports whether a leader should do without a follower, under Raft by using a witness; nil: never.
 	// After its answer has changed the caller asks for Ready, and calls Reconnected for a
 	// follower that is no longer suspended.

@@ -50,8 +50,7 @@ func (c *group) maybeQuiet() {
 }
 
 func (c *group) mayQuiesceWithout(d core.DiskID) bool {
-	return c.cfg.Stream != core.CatalogStream && len(c.asg.Witnesses) == 0 && c.cfg.Failed != nil && c.cfg.Failed(d) &&
-		c.cfg.QuiesceWithoutFailed != nil && c.cfg.QuiesceWithoutFailed()
+	return c.cfg.Stream != core.CatalogStream && len(c.asg.Witnesses) == 0 && c.cfg.Failed != nil && c.cfg.Failed(d)
 }
 
 func (c *group) absentReturned() bool {

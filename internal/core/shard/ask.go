@@ -3,6 +3,7 @@ package shard
 import (
 	"trine/internal/core"
 	"trine/internal/core/shard/outbox"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/rpc"
 	"trine/internal/core/shard/step"
 )
@@ -21,137 +22,148 @@ func laterOr[T any](l *step.Loop, done func(T, error)) func(T, error) {
 	return func(v T, err error) { l.Answer(func() { done(v, err) }) }
 }
 
-// asked takes what a front end asks. No callback is called before the turn is over.
-func (s *Shard) asked(a *Ask) {
-	s.startEarlierAppends(a)
-	switch l := s.loop; {
-	case a.Appends != nil:
-		s.outbox.Append(a.Appends)
-	case a.Settles != nil:
-		s.consumers.Settle(a.Settles)
-	case a.Read != nil:
-		s.reader.Read(a.Read, later(l, a.ReadDone))
-	case a.Find != nil:
-		s.reader.Find(a.Find, laterOr(l, a.FindDone))
-	case a.Survey != nil:
-		s.survey(a.Survey, laterOr(l, a.SurveyDone))
-	case a.Trim != nil:
-		s.retention.Trim(a.Trim, laterOr(l, a.TrimDone))
-	case a.Expire != nil:
-		s.retention.ExpireProducers(a.Expire, func() { later(l, a.Done)(nil) })
-	case a.Attach != nil:
-		s.consumers.Attach(a.Attach, a.Holder, a.Done)
-	case a.Credit != nil:
-		s.consumers.Credit(a.Credit)
-	case a.Detach != nil:
-		s.consumers.Detach(a.Detach, a.Done)
-	case a.Inspect != nil:
-		s.delivery.Inspect(a.Inspect, laterOr(l, a.InspectDone))
-	case a.Purge != nil:
-		s.delivery.Purge(a.Purge, laterOr(l, a.PurgeDone))
-	case a.ForwardDone != nil:
-		s.delivery.Forwarded(a.ForwardDone)
-	case a.Adopt != nil:
-		s.delivery.Adopt(a.Adopt, later(l, a.Done))
-	case a.Question != nil:
-		s.questions.Ask(a.Question, laterOr(l, a.QuestionDone))
-	case a.Answered != nil:
-		s.questions.Answered(a.Answered)
-	case a.Track != nil:
-		s.appender.Track(a.Track, laterOr(l, a.TrackDone))
-	case a.Limit != nil:
-		later(l, a.LimitDone)(s.appender.Limit(a.Limit))
-	case a.Tier != nil:
-		s.retention.UpdateManifest(a.Tier, laterOr(l, a.TierDone))
-	case a.Sync, a.SyncFor != 0:
-		s.syncer.Sync(later(l, a.Done))
+// asked handles a request of a front end. No callback is called before the turn is over.
+func (s *Shard) asked(r request.Request) {
+	s.startEarlierAppends(r)
+	l := s.loop
+	switch r := r.(type) {
+	case *request.Append:
+		s.outbox.Append(r.Appends)
+	case *request.Settle:
+		s.consumers.Settle(r.Settles)
+	case *request.Read:
+		s.reader.Read(r.Args, later(l, r.Done))
+	case *request.Find:
+		s.reader.Find(r.Args, laterOr(l, r.Done))
+	case *request.Survey:
+		s.survey(r.Args, laterOr(l, r.Done))
+	case *request.Trim:
+		s.retention.Trim(r.Args, laterOr(l, r.Done))
+	case *request.ExpireProducers:
+		s.retention.ExpireProducers(r.Args, func() { later(l, r.Done)(nil) })
+	case *request.Attach:
+		s.consumers.Attach(r.Args, r.Holder, r.Done)
+	case *request.Credit:
+		s.consumers.Credit(r.Args)
+	case *request.Detach:
+		s.consumers.Detach(r.Args, r.Done)
+	case *request.Inspect:
+		s.delivery.Inspect(r.Args, laterOr(l, r.Done))
+	case *request.Purge:
+		s.delivery.Purge(r.Args, laterOr(l, r.Done))
+	case *request.Forwarded:
+		s.delivery.Forwarded(r.Args)
+	case *request.Adopt:
+		s.delivery.Adopt(r.Args, later(l, r.Done))
+	case *request.Question:
+		s.questions.Ask(r.Args, laterOr(l, r.Done))
+	case *request.Answer:
+		s.questions.Answered(r.Args)
+	case *request.Track:
+		s.appender.Track(r.Args, laterOr(l, r.Done))
+	case *request.Limit:
+		later(l, r.Done)(s.appender.Limit(r.Args))
+	case *request.Tier:
+		s.retention.UpdateManifest(r.Args, laterOr(l, r.Done))
+	case *request.Sync:
+		s.syncer.Sync(later(l, r.Done))
 	default:
-		s.askedAboutNode(a)
+		s.askedAboutNode(r)
 	}
 }
 
-// startEarlierAppends keeps a request from overtaking the appends in the outboxes' backlogs that it may depend on. Requests
-// that only add to the metadata or read it depend on none.
-func (s *Shard) startEarlierAppends(a *Ask) {
+// startEarlierAppends keeps a request from overtaking the appends in the outboxes' backlogs that it may depend on.
+func (s *Shard) startEarlierAppends(r request.Request) {
 	shards := s.shards
 	if !s.loop.Exclusive {
 		shards = shards[s.loop.Index:][:1]
 	}
 	for _, d := range shards {
-		if !d.outbox.HasBacklog() {
-			continue
-		}
-		startNamed := func(name string) {
-			if def := s.meta.Catalog.ByName(name); def != nil {
-				d.outbox.StartBacklog(def.ID)
-			}
-		}
-		switch id := askStream(a); {
-		case id != 0:
-			d.outbox.StartBacklog(id)
-		case a.Settles != nil:
-			for i := range a.Settles {
-				d.outbox.StartBacklog(a.Settles[i].Stream)
-			}
-		case a.Put != nil:
-			for i := range a.Put {
-				startNamed(a.Put[i].Stream)
-			}
-		case a.Name != "":
-			startNamed(a.Name)
-		case a.Appends != nil, a.Define != nil, a.Sync, a.Confirm, a.Figures != nil, a.SurveyLed != nil, a.Progress != nil, a.Tiered != nil:
-		default:
-			d.outbox.StartAll()
+		if d.outbox.HasBacklog() {
+			d.startBacklog(r)
 		}
 	}
 }
 
+func (s *Shard) startBacklog(r request.Request) {
+	startNamed := func(name string) {
+		if def := s.meta.Catalog.ByName(name); def != nil {
+			s.outbox.StartBacklog(def.ID)
+		}
+	}
+	switch r := r.(type) {
+	case *request.Settle:
+		for i := range r.Settles {
+			s.outbox.StartBacklog(r.Settles[i].Stream)
+		}
+		return
+	case *request.Put:
+		for i := range r.Changes {
+			startNamed(r.Changes[i].Stream)
+		}
+		return
+	}
+	switch scope := r.Scope(); {
+	case scope.Stream != 0:
+		s.outbox.StartBacklog(scope.Stream)
+	case scope.Name != "":
+		startNamed(scope.Name)
+	case !scope.Independent:
+		s.outbox.StartAll()
+	}
+}
+
 // askedAboutNode handles the requests that need a control step.
-func (s *Shard) askedAboutNode(a *Ask) {
-	switch l, done := s.loop, later(s.loop, a.Done); {
-	case a.Figures != nil:
-		s.figures(a)
-	case a.SurveyLed != nil:
-		s.surveyLed(a)
-	case a.Tiered != nil:
-		s.disk.SetUploadsStalled(a.Tiered.Stalled)
-		s.listTiered(a)
-	case a.Progress != nil:
-		s.disk.RetainAcknowledged(l.Now.Mono, a.Progress.Retain)
-		s.progress.Report(a.Progress.Since, a.ProgressDone)
-	case a.KeepSettled > 0:
-		s.disk.KeepAcknowledged(l.Now.Mono + a.KeepSettled)
-		done(nil)
-	case a.Copying != nil:
-		s.rebuild.SetLimits(*a.Copying)
+func (s *Shard) askedAboutNode(r request.Request) {
+	l := s.loop
+	switch r := r.(type) {
+	case *request.Figures:
+		s.figures(r)
+	case *request.SurveyLed:
+		s.surveyLed(r)
+	case *request.ListTiered:
+		s.disk.SetUploadsStalled(r.Args.Stalled)
+		s.listTiered(r)
+	case *request.Progress:
+		s.disk.RetainAcknowledged(l.Now.Mono, r.Args.Retain)
+		s.progress.Report(r.Args.Since, r.Done)
+	case *request.KeepSettled:
+		s.disk.KeepAcknowledged(l.Now.Mono + r.For)
+		later(l, r.Done)(nil)
+	case *request.LimitCopying:
+		s.rebuild.SetLimits(*r.Args)
 		s.rebuild.Poll()
-	case a.Runs != nil:
-		s.membership.SetDiskRuns(*a.Runs)
-	case a.Resume:
+	case *request.SetDiskRuns:
+		s.membership.SetDiskRuns(*r.Args)
+	case *request.Resume:
 		s.resume(true)
-	case a.Stop:
-		s.leave(done)
-	case a.Leaving != 0:
-		s.planner.Remaining(a.Leaving, laterOr(l, a.LeavingDone))
-	case a.Remains != "":
-		s.modes.Remains(a.Remains, laterOr(l, a.RemainsDone))
-	case a.Define != nil:
-		s.commands.ChangeStream("define", a.Define.Name, core.Change{Define: a.Define}, laterOr(l, a.StreamDone))
-	case a.Alter != nil:
-		s.commands.ChangeStream("alter", a.Name, core.Change{Stream: a.Name, Alter: a.Alter}, laterOr(l, a.StreamDone))
-	case a.Remove:
-		s.commands.Put([]core.Change{{Stream: a.Name, IfID: a.IfID}}, func(_ core.Revision, err error) { done(err) })
-	case a.Put != nil:
-		s.put(a.Put, laterOr(l, a.PutDone))
-	case a.Confirm:
+	case *request.Stop:
+		s.leave(later(l, r.Done))
+	case *request.Leaving:
+		s.planner.Remaining(r.Node, laterOr(l, r.Done))
+	case *request.Remains:
+		s.modes.Remains(r.Name, laterOr(l, r.Done))
+	case *request.Define:
+		s.commands.ChangeStream("define", r.Args.Name, core.Change{Define: r.Args}, laterOr(l, r.Done))
+	case *request.Alter:
+		s.commands.ChangeStream("alter", r.Name, core.Change{Stream: r.Name, Alter: r.Args}, laterOr(l, r.Done))
+	case *request.Remove:
+		s.commands.Put([]core.Change{{Stream: r.Name, IfID: r.IfID}}, func(_ core.Revision, err error) { later(l, r.Done)(err) })
+	case *request.Put:
+		s.put(r.Changes, laterOr(l, r.Done))
+	case *request.Confirm:
 		s.lease.QueryPeers()
-		s.lease.WhenPropagated(done)
-	case a.Move != nil:
-		s.commands.Move(a.Name, a.Move, done)
-	case a.Operate != nil && a.Operate.Raise == nil && s.modes.NeedsForce(a.Operate.Elect):
-		s.modes.Force(a.Operate.Elect, done)
-	case a.Operate != nil:
-		s.commands.Operate(a.Operate, done)
+		s.lease.WhenPropagated(later(l, r.Done))
+	case *request.Move:
+		s.commands.Move(r.Name, r.To, later(l, r.Done))
+	case *request.Operate:
+		if r.Args.Raise == nil && s.modes.NeedsForce(r.Args.Elect) {
+			s.modes.Force(r.Args.Elect, later(l, r.Done))
+		} else {
+			s.commands.Operate(r.Args, later(l, r.Done))
+		}
+	default:
+		core.Assert(false, "no handler for request %T", r)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
 )
 
@@ -13,18 +14,18 @@ func TestRequestsForALogWorkOnEveryNodeWithoutABarrier(t *testing.T) {
 		for _, n := range c.nodes {
 			id := c.define(fmt.Sprint("log", n.cfg.Self.Node), mirror2, 1, 2)
 			leader, barriers := c.nodes[0], c.nodes[0].barriers+n.barriers
-			waiting := c.call(n, Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: id, From: 1, BytesMax: 1000}}, BytesMin: 1, Wait: core.Minute}})
+			waiting := c.call(n, &request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: id, From: 1, BytesMax: 1000}}, BytesMin: 1, Wait: core.Minute}})
 			c.check("read at the end", waiting, "waiting")
 			c.check("append and read", []*result{c.produce(n, id), waiting}, "[1 1]")
-			c.check("find", c.call(n, Ask{Find: &core.Find{Stream: id, Kind: core.FindEnd}}), 2)
+			c.check("find", c.call(n, &request.Find{Args: &core.Find{Stream: id, Kind: core.FindEnd}}), 2)
 			offsets := []core.Tracked{{Name: "c", Value: 5}}
-			c.check("track", c.call(n, Ask{Track: &core.TrackRequest{Stream: id, All: true, Update: core.Tracking{Offsets: offsets}}}), offsets)
-			c.check("trim", c.call(n, Ask{Trim: &core.Trim{Stream: id, Before: 1}}), 1)
-			c.check("question", c.call(n, Ask{Question: &core.Question{Stream: id, Body: []byte("hello")}}), "hello")
-			c.check("sync", c.call(n, Ask{SyncFor: id}), "ok")
-			c.check("manifest", c.call(leader, Ask{Tier: &core.TierRequest{Stream: id, Update: &core.ManifestUpdate{Op: core.ManifestOpen, Directory: "d"}}}), true)
-			c.check("tiered streams", c.call(leader, Ask{Tiered: &core.TierPoll{}}), n.cfg.Self.Node)
-			c.check("limit", c.call(leader, Ask{Limit: &core.WriteLimit{Stream: id, DelayMax: core.Second}}), false)
+			c.check("track", c.call(n, &request.Track{Args: &core.TrackRequest{Stream: id, All: true, Update: core.Tracking{Offsets: offsets}}}), offsets)
+			c.check("trim", c.call(n, &request.Trim{Args: &core.Trim{Stream: id, Before: 1}}), 1)
+			c.check("question", c.call(n, &request.Question{Args: &core.Question{Stream: id, Body: []byte("hello")}}), "hello")
+			c.check("sync", c.call(n, &request.Sync{For: id}), "ok")
+			c.check("manifest", c.call(leader, &request.Tier{Args: &core.TierRequest{Stream: id, Update: &core.ManifestUpdate{Op: core.ManifestOpen, Directory: "d"}}}), true)
+			c.check("tiered streams", c.call(leader, &request.ListTiered{Args: &core.TierPoll{}}), n.cfg.Self.Node)
+			c.check("limit", c.call(leader, &request.Limit{Args: &core.WriteLimit{Stream: id, DelayMax: core.Second}}), false)
 			delayed := c.produce(n, id)
 			c.check("append above the limit", delayed, "waiting")
 			c.notify(leader, Event{Kind: Began, ID: uint64(id), Start: 2})
@@ -43,14 +44,14 @@ func TestRequestsForAQueueWorkOnEveryNodeWithoutABarrier(t *testing.T) {
 			barriers := c.nodes[0].barriers + n.barriers
 			consumer := c.subscribe(n, id, 0)
 			c.check("without credit", c.inspect(n, id), "1 0 1")
-			c.call(n, Ask{Credit: &core.Credit{Stream: id, Consumer: core.ConsumerID(id), Messages: 2}})
+			c.call(n, &request.Credit{Args: &core.Credit{Stream: id, Consumer: core.ConsumerID(id), Messages: 2}})
 			c.check("appends", []*result{c.produce(n, id), c.produce(n, id)}, "[1 2]")
 			c.check("with credit", []any{consumer.received, c.inspect(n, id)}, "[[0 1] 1 2 1]")
 			c.check("acknowledgment", c.acknowledge(n, id, 0), "ok")
-			c.check("detach", c.call(n, Ask{Detach: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}}), "ok")
+			c.check("detach", c.call(n, &request.Detach{Args: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}}), "ok")
 			c.check("afterward", c.inspect(n, id), "2 0 0")
-			c.check("purge", c.call(n, Ask{Purge: &core.PurgeAsk{Stream: id}}), 2)
-			c.check("adoption by a queue that follows no cluster", c.call(n, Ask{Adopt: &core.Adoption{Stream: id}}), core.NotWritable)
+			c.check("purge", c.call(n, &request.Purge{Args: &core.PurgeAsk{Stream: id}}), 2)
+			c.check("adoption by a queue that follows no cluster", c.call(n, &request.Adopt{Args: &core.Adoption{Stream: id}}), core.NotWritable)
 			c.check("barriers", c.nodes[0].barriers+n.barriers, barriers)
 		}
 	})
@@ -58,30 +59,30 @@ func TestRequestsForAQueueWorkOnEveryNodeWithoutABarrier(t *testing.T) {
 
 func TestMetadataChangeIsVisibleOnEveryNodeWhenItIsConfirmed(t *testing.T) {
 	forEachLayout(t, func(c *testCluster) {
-		everywhere := func(what string, a Ask, observe func(*testNode) any, want any) {
+		everywhere := func(what string, a request.Request, observe func(*testNode) any, want any) {
 			c.t.Helper()
 			c.check(what, c.call(c.nodes[1], a), "ok")
 			for _, n := range c.nodes {
 				c.check(fmt.Sprint(what, " on node ", n.cfg.Self.Node), observe(n), want)
 			}
 		}
-		everywhere("define", Ask{Define: &core.Definition{Name: "s", Policy: raft3, At: []core.NodeID{3, 1, 2}}},
+		everywhere("define", &request.Define{Args: &core.Definition{Name: "s", Policy: raft3, At: []core.NodeID{3, 1, 2}}},
 			func(n *testNode) any { return n.view.streams["s"].Leader }, 3)
 		id := c.nodes[0].view.streams["s"].ID
 		c.check("append", c.produce(c.nodes[0], id), 0)
 		c.run(core.Second / 10)
-		everywhere("alter", Ask{Name: "s", Alter: &core.Alteration{Keep: &core.Keep{MsMax: 7}}}, func(n *testNode) any {
+		everywhere("alter", &request.Alter{Name: "s", Args: &core.Alteration{Keep: &core.Keep{MsMax: 7}}}, func(n *testNode) any {
 			return []int64{n.view.streams["s"].Keep.MsMax, n.lastWrite(id, func(w core.Write) bool { return w.Keep != nil }).Keep.MsMax}
 		}, "[7 7]")
-		everywhere("put", Ask{Put: []core.Change{{Key: "k", Value: []byte{1}}}}, func(n *testNode) any { return n.view.documents[len(n.view.documents)-1].Key }, "k")
-		c.check("removal of another stream with that name", c.call(c.nodes[1], Ask{Remove: true, Name: "s", IfID: id + 1}).err != nil, true)
-		reader := c.call(c.nodes[0], Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: id, From: 1}}, Copy: true, BytesMin: 1, Wait: core.Minute}})
+		everywhere("put", &request.Put{Changes: []core.Change{{Key: "k", Value: []byte{1}}}}, func(n *testNode) any { return n.view.documents[len(n.view.documents)-1].Key }, "k")
+		c.check("removal of another stream with that name", c.call(c.nodes[1], &request.Remove{Name: "s", IfID: id + 1}).err != nil, true)
+		reader := c.call(c.nodes[0], &request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: id, From: 1}}, Copy: true, BytesMin: 1, Wait: core.Minute}})
 		consumed := c.defineQueue("q", mirror2, 1, 2)
 		consumer := c.subscribe(c.nodes[2], consumed, 1)
-		everywhere("remove", Ask{Remove: true, Name: "s", IfID: id}, func(n *testNode) any { return []any{n.view.streams["s"], n.indexes(id)} }, "[<nil> []]")
+		everywhere("remove", &request.Remove{Name: "s", IfID: id}, func(n *testNode) any { return []any{n.view.streams["s"], n.indexes(id)} }, "[<nil> []]")
 		c.check("reader of the removed stream", reader.err != nil, true)
 		c.checkReplicas(id, 0)
-		everywhere("define and remove", Ask{Put: []core.Change{{Stream: "q"}, {Define: &core.Definition{Name: "t", Policy: mirror2}}, {Stream: "t"}}},
+		everywhere("define and remove", &request.Put{Changes: []core.Change{{Stream: "q"}, {Define: &core.Definition{Name: "t", Policy: mirror2}}, {Stream: "t"}}},
 			func(n *testNode) any { return len(n.view.streams) }, 0)
 		c.check("consumer of the removed queue", core.KindOf(consumer.err), core.NotExist)
 	})
@@ -89,11 +90,11 @@ func TestMetadataChangeIsVisibleOnEveryNodeWhenItIsConfirmed(t *testing.T) {
 
 func TestSyncAndConfirmWaitForTheMetadataOfALaggingNode(t *testing.T) {
 	forEachLayout(t, func(c *testCluster) {
-		put := Ask{Put: []core.Change{{Key: "k", Value: []byte{1}, NoWait: true, Expect: core.AnyRevision}}}
-		c.check("put, and confirmation by another node", []*result{c.call(c.nodes[0], put), c.call(c.nodes[1], Ask{Confirm: true})}, "[ok ok]")
+		put := &request.Put{Changes: []core.Change{{Key: "k", Value: []byte{1}, NoWait: true, Expect: core.AnyRevision}}}
+		c.check("put, and confirmation by another node", []*result{c.call(c.nodes[0], put), c.call(c.nodes[1], &request.Confirm{})}, "[ok ok]")
 		c.dropReplication(core.CatalogStream, 3)
 		c.call(c.nodes[0], put)
-		results := []*result{c.call(c.nodes[2], Ask{Sync: true}), c.call(c.nodes[2], Ask{SyncFor: 99}), c.call(c.nodes[1], Ask{Confirm: true})}
+		results := []*result{c.call(c.nodes[2], &request.Sync{}), c.call(c.nodes[2], &request.Sync{For: 99}), c.call(c.nodes[1], &request.Confirm{})}
 		c.check("while node 3 lags", results, "[waiting waiting waiting]")
 		c.drop = nil
 		c.run(core.Second)
@@ -133,22 +134,22 @@ func TestRequestStartsOnlyTheWaitingAppendsThatItMayDependOn(t *testing.T) {
 			}
 		}
 		for name, tt := range map[string]struct {
-			ask     Ask
+			ask     request.Request
 			started string // the first stream fits into the budget
 		}{
-			"define":   {Ask{Define: &core.Definition{}}, "[1 0 0]"},
-			"sync":     {Ask{Sync: true}, "[1 0 0]"},
-			"confirm":  {Ask{Confirm: true}, "[1 0 0]"},
-			"figures":  {Ask{Figures: func([]core.Figures) {}}, "[1 0 0]"},
-			"surveys":  {Ask{SurveyLed: func(*core.Stream, *core.Survey) {}}, "[1 0 0]"},
-			"progress": {Ask{Progress: &core.ProgressAsk{}}, "[1 0 0]"},
-			"tiered":   {Ask{Tiered: &core.TierPoll{}}, "[1 0 0]"},
-			"find":     {Ask{Find: &core.Find{Stream: ids[2]}}, "[1 0 1]"},
-			"alter":    {Ask{Name: n.copies[ids[1]].Name(), Alter: &core.Alteration{}}, "[1 1 0]"},
-			"operate":  {Ask{Operate: &core.Operation{}}, "[1 1 1]"},
+			"define":   {&request.Define{Args: &core.Definition{}}, "[1 0 0]"},
+			"sync":     {&request.Sync{}, "[1 0 0]"},
+			"confirm":  {&request.Confirm{}, "[1 0 0]"},
+			"figures":  {&request.Figures{Done: func([]core.Figures) {}}, "[1 0 0]"},
+			"surveys":  {&request.SurveyLed{Each: func(*core.Stream, *core.Survey) {}}, "[1 0 0]"},
+			"progress": {&request.Progress{Args: &core.ProgressAsk{}}, "[1 0 0]"},
+			"tiered":   {&request.ListTiered{Args: &core.TierPoll{}}, "[1 0 0]"},
+			"find":     {&request.Find{Args: &core.Find{Stream: ids[2]}}, "[1 0 1]"},
+			"alter":    {&request.Alter{Name: n.copies[ids[1]].Name(), Args: &core.Alteration{}}, "[1 1 0]"},
+			"operate":  {&request.Operate{Args: &core.Operation{}}, "[1 1 1]"},
 		} {
 			n.writes = nil
-			n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Appends: []core.Append{{Stream: ids[0], Records: make([]core.Record, 1)},
+			n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Append{Appends: []core.Append{{Stream: ids[0], Records: make([]core.Record, 1)},
 				{Stream: ids[1], Records: make([]core.Record, 1)}, {Stream: ids[2], Records: make([]core.Record, 1)}}}})
 			c.call(n, tt.ask)
 			var started []int
@@ -169,13 +170,13 @@ func TestDeadLetterIsKeptUntilTheFrontEndHasStoredIt(t *testing.T) {
 		c.run(core.Second / 5)
 		c.check("dead letters, and those in progress", []any{len(n.forwards), c.figuresOf(n)[0].Forwarding}, "[1 1]")
 		barriers := n.barriers
-		c.call(n, Ask{ForwardDone: &ForwardDone{Stream: id}})
+		c.call(n, &request.Forwarded{Args: &ForwardDone{Stream: id}})
 		c.check("in progress afterward, and barriers", []any{c.figuresOf(n)[0].Forwarding, n.barriers}, []any{0, barriers})
 	})
 }
 
 func TestBackupOrLinkKeepsTheSpaceOfAcknowledgedMessages(t *testing.T) {
-	for name, a := range map[string]Ask{"": {Sync: true}, "backup": {KeepSettled: 7 * core.Second}, "link": {Progress: &core.ProgressAsk{Retain: 7 * core.Second}}} {
+	for name, a := range map[string]request.Request{"": {Sync: true}, "backup": {KeepSettled: 7 * core.Second}, "link": {Progress: &core.ProgressAsk{Retain: 7 * core.Second}}} {
 		c := newTestCluster(t, 1)
 		n, id := c.nodes[0], c.defineQueue("q", core.Single(core.FlushEach), 1)
 		c.check(name+": answers", c.call(n, a).calls, 1)
@@ -193,7 +194,7 @@ func TestTieredStreamNeedsAllDisksWhileUploadsAreStalled(t *testing.T) {
 	c.notify(c.nodes[2], Event{Kind: Room, Gone: true})
 	c.run(core.Second / 5)
 	c.check("with uploads", c.produce(n, id), 1)
-	c.call(n, Ask{Tiered: &core.TierPoll{Stalled: true}})
+	c.call(n, &request.ListTiered{Args: &core.TierPoll{Stalled: true}})
 	c.check("without uploads", c.produce(n, id), core.Full)
 }
 
@@ -209,13 +210,13 @@ func TestProgressReportFollowsCommitsLeadershipsAndRemovals(t *testing.T) {
 			cursor = report.Cursor
 			return streams
 		}
-		report := func() *result { return c.call(n, Ask{Progress: &core.ProgressAsk{Since: cursor}}) }
+		report := func() *result { return c.call(n, &request.Progress{Args: &core.ProgressAsk{Since: cursor}}) }
 		c.check("first", describe(report()), "[log:1 queue:1]")
 		for _, want := range []string{"[log:2]", "[log:3]"} {
 			c.produce(n, log)
 			c.check("after an append", describe(report()), want)
 		}
-		n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Appends: []core.Append{{Stream: queue, Records: make([]core.Record, 1)}}}})
+		n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Append{Appends: []core.Append{{Stream: queue, Records: make([]core.Record, 1)}}}})
 		c.process(n)
 		flushes := n.inbox
 		n.inbox = nil
@@ -224,8 +225,8 @@ func TestProgressReportFollowsCommitsLeadershipsAndRemovals(t *testing.T) {
 		c.notify(n, flushes...)
 		c.check("after it", describe(unflushed), "[queue:2]")
 		c.produce(n, queue)
-		c.call(n, Ask{Remove: true, Name: "queue"})
-		c.call(n, Ask{Operate: &core.Operation{Elect: &core.Elect{Stream: "log", Node: 2}}})
+		c.call(n, &request.Remove{Name: "queue"})
+		c.call(n, &request.Operate{Args: &core.Operation{Elect: &core.Elect{Stream: "log", Node: 2}}})
 		c.check("after a removal and an election", describe(report()), "[log:0]")
 	})
 }
@@ -234,8 +235,8 @@ func TestShutdownTransfersLeadershipsAndStoresCommitIndexes(t *testing.T) {
 	forEachLayout(t, func(c *testCluster) {
 		n, mirrored, raft := c.nodes[0], c.define("mirror", mirror2, 1, 2), c.define("raft", raft3, 1, 2, 3)
 		single := c.define("single", core.Single(core.FlushEach), 1)
-		stop := c.call(n, Ask{Stop: true})
-		c.check("results of two requests", []*result{stop, c.call(n, Ask{Stop: true})}, []any{"ok", core.Shut})
+		stop := c.call(n, &request.Stop{})
+		c.check("results of two requests", []*result{stop, c.call(n, &request.Stop{})}, []any{"ok", core.Shut})
 		c.check("still leads", []bool{n.agreed.Leads, n.copies[mirrored].Leads, n.copies[raft].Leads}, "[false false false]")
 		c.check("commit index", n.lastWrite(single, func(w core.Write) bool { return w.State != nil }).State.Commit, n.copies[single].Applied)
 		c.check("appends", []*result{c.produce(c.nodes[2], mirrored), c.produce(c.nodes[2], raft)}, "[1 1]")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
 	"trine/internal/core/shard/step"
 )
@@ -31,7 +32,7 @@ func newCrowd(t *testing.T, size, queues int, at ...core.NodeID) *crowd {
 		changes = append(changes, core.Change{Define: &core.Definition{Name: queueName(i), Policy: core.Majority(len(at)), At: at,
 			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}}})
 	}
-	c.ask(&Ask{Put: changes, PutDone: func(core.Revision, error) {}})
+	c.ask(&request.Put{Changes: changes, Done: func(core.Revision, error) {}})
 	c.run(300 * core.Millisecond)
 	for _, def := range c.node.meta.Catalog.List("q") {
 		c.queues = append(c.queues, def.ID)
@@ -51,7 +52,7 @@ func (c *crowd) Appended(token uint64, a core.Appended, err error) {
 }
 
 // ask makes requests in one step of node 1, and returns its turn.
-func (c *crowd) ask(asks ...*Ask) *Turn {
+func (c *crowd) ask(asks ...request.Request) *Turn {
 	var events []Event
 	for _, a := range asks {
 		events = append(events, Event{Kind: Asked, Ask: a})
@@ -61,7 +62,7 @@ func (c *crowd) ask(asks ...*Ask) *Turn {
 	return turn
 }
 
-func (c *crowd) publish(r core.Record, to ...core.StreamID) *Ask {
+func (c *crowd) publish(r core.Record, to ...core.StreamID) request.Request {
 	a := &Ask{}
 	r.Stamp = -1
 	for _, id := range to {
@@ -88,7 +89,7 @@ func TestFanoutIsSplitAndLaterRequestsDoNotOvertakeIt(t *testing.T) {
 	shardtest.Equal(t, "the other queue is among them", turn.Writes[2].Stream, quiet)
 
 	removal := func(i int) []core.Change { return []core.Change{{Stream: queueName(i)}} }
-	for i, a := range []*Ask{
+	for i, a := range []request.Request{
 		c.publish(core.Record{}, q[50]),
 		{Inspect: &core.InspectAsk{Stream: q[51]}, InspectDone: func(core.QueueInfo, error) {}},
 		{Settles: []core.Settle{{Stream: q[52], Consumer: 1}}},
@@ -114,7 +115,7 @@ func TestFanoutIsSplitAndLaterRequestsDoNotOvertakeIt(t *testing.T) {
 		shardtest.Equal(t, "results for "+queueName(i), c.results[id], want)
 	}
 
-	c.ask(c.publish(core.Record{}, q...), &Ask{Stop: true, Done: func(error) {}})
+	c.ask(c.publish(core.Record{}, q...), &request.Stop{Done: func(error) {}})
 	shardtest.Equal(t, "a backlog is left at shutdown", c.node.outbox.HasBacklog(), false)
 }
 
@@ -164,13 +165,13 @@ func TestTicksAreSpreadOverTheHeartbeatInterval(t *testing.T) {
 func TestFiguresAreCollectedInSlices(t *testing.T) {
 	c := newCrowd(t, 1, 100, 1)
 	var listed []core.StreamID
-	c.ask(&Ask{
-		AddFigures: func(part []core.Figures) {
+	c.ask(&request.Figures{
+		Add: func(part []core.Figures) {
 			for i := range part {
 				part[i].Bytes = 1
 			}
 		},
-		Figures: func(all []core.Figures) {
+		Done: func(all []core.Figures) {
 			for _, f := range all {
 				listed = append(listed, f.Stream*core.StreamID(f.Bytes))
 			}
@@ -213,7 +214,7 @@ func TestMetadataCheckpointIsConsistentAndCommandsFollowInSlices(t *testing.T) {
 	c.beginMetadataCheckpoint(c.node)
 	index, want, confirmed, most := c.node.agreed.Applied, c.node.meta.Encode(), 0, 0
 	for i := range 20 {
-		c.ask(&Ask{Remove: true, Name: queueName(199 - i), Done: func(error) { confirmed++ }})
+		c.ask(&request.Remove{Name: queueName(199 - i), Done: func(error) { confirmed++ }})
 	}
 	applied := index
 	c.runFinely(core.Second, func() { most, applied = max(most, int(c.node.agreed.Applied-applied)), c.node.agreed.Applied })
@@ -244,7 +245,7 @@ func TestLedStreamsAreSurveyedInSlices(t *testing.T) {
 	c.ask(c.publish(core.Record{}, c.queues[0])) // the followers lack it
 	var listed []core.StreamID
 	finished := false
-	c.ask(&Ask{Done: func(error) { finished = true }, SurveyLed: func(def *core.Stream, got *core.Survey) {
+	c.ask(&request.SurveyLed{Done: func(error) { finished = true }, Each: func(def *core.Stream, got *core.Survey) {
 		want := c.node.Survey(def.ID)
 		shardtest.Equal(t, "survey", *got, core.Survey{Leads: true, Held: want.Held, Copies: want.Copies})
 		shardtest.Equal(t, "lists its replicas, unlike a quiesced leader", len(got.Copies) == 3, def.ID == c.queues[0])

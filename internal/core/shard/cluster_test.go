@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 // testCluster connects shards whose messages and writes take no time. It is for tests of single decisions that
@@ -212,7 +213,7 @@ func (c *testCluster) perform(n *testNode, turn *Turn) {
 	n.view.update(&turn.View)
 	n.inbox, n.forwards = append(n.inbox, turn.Posts...), append(n.forwards, turn.Forwards...)
 	for _, q := range turn.Questions { // the front end repeats the request
-		n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Answered: &Answered{Question: q, Body: q.Body}}})
+		n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Answer{Args: &Answered{Question: q, Body: q.Body}}})
 	}
 	for _, l := range turn.Loads {
 		if l.Compute != nil {
@@ -266,8 +267,8 @@ func (c *testCluster) define(name string, p core.Policy, at ...core.NodeID) core
 func (c *testCluster) create(d core.Definition) core.StreamID {
 	var id core.StreamID
 	n := c.nodes[d.At[0]-1]
-	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Define: &d,
-		StreamDone: func(s *core.Stream, err error) {
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Define{Args: &d,
+		Done: func(s *core.Stream, err error) {
 			if err != nil {
 				c.t.Fatal(err)
 			}
@@ -283,7 +284,7 @@ func (c *testCluster) create(d core.Definition) core.StreamID {
 
 func (c *testCluster) write(n *testNode, id core.StreamID, value ...byte) {
 	records := []core.Record{{Stamp: -1, Value: value}}
-	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Appends: []core.Append{{Stream: id, Records: records}}}})
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Append{Appends: []core.Append{{Stream: id, Records: records}}}})
 	c.run(50 * core.Millisecond)
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 func TestLeaderContactsARemovedFollowerWhenItsDiskRecovers(t *testing.T) {
@@ -36,7 +37,7 @@ func TestDemotedFollowerReleasesItsWaitingReaders(t *testing.T) {
 	c.run(core.Second / 2)
 	answered := false
 	read := &core.Read{Parts: []core.ReadPart{{Stream: id, From: 1}}, BytesMin: 1, Wait: core.Minute, Copy: true}
-	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Read: read, ReadDone: func([]core.ReadAnswer) { answered = true }}})
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Read{Args: read, Done: func([]core.ReadAnswer) { answered = true }}})
 	if c.run(core.Second / 5); answered {
 		t.Fatal("the reader does not wait")
 	}

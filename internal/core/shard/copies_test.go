@@ -8,6 +8,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/catalog"
 	"trine/internal/core/record"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
 )
 
@@ -16,9 +17,9 @@ func TestEndOfALeadershipFailsItsRequestsAndIsAnnounced(t *testing.T) {
 		c := newTestCluster(t, 3)
 		n, id := c.nodes[0], c.defineQueue("queue", raft3, 1, 2, 3)
 		c.dropReplication(id, 2, 3)
-		own := c.call(n, Ask{Appends: []core.Append{{Stream: id, Ack: core.AckCommit, Batch: shardtest.Batch(-1, 0, 1, "m")}}})
+		own := c.call(n, &request.Append{Appends: []core.Append{{Stream: id, Ack: core.AckCommit, Batch: shardtest.Batch(-1, 0, 1, "m")}}})
 		if removed {
-			c.call(n, Ask{Remove: true, Name: "queue"})
+			c.call(n, &request.Remove{Name: "queue"})
 		} else {
 			c.notify(n, Event{Kind: Message, Peer: runOf(2), Msg: &core.Replicate{Stream: id, Gen: 1, Type: core.RepHeartbeat, From: 20, To: 10, Epoch: 9}})
 			c.check("queue in use", n.copies[id].delivery.InUse() || n.copies[id].delivery.CheckLimit(1, 1) == nil, false)
@@ -31,7 +32,9 @@ func TestNewLeaderGetsTheAppendsInFlightAndDoesNotWaitForAFailedNode(t *testing.
 	c := newTestCluster(t, 3)
 	n, id := c.nodes[0], c.define("log", mirror2, 2, 1)
 	queue := c.defineQueue("queue", mirror2, 2, 1)
-	elect := func(name string) { c.call(n, Ask{Operate: &core.Operation{Elect: &core.Elect{Stream: name, Node: 1}}}) }
+	elect := func(name string) {
+		c.call(n, &request.Operate{Args: &core.Operation{Elect: &core.Elect{Stream: name, Node: 1}}})
+	}
 	c.cutLink(2, 3)
 	appended := c.produce(c.nodes[2], id)
 	elect("log")
@@ -39,7 +42,7 @@ func TestNewLeaderGetsTheAppendsInFlightAndDoesNotWaitForAFailedNode(t *testing.
 	consumer := c.subscribe(n, queue, 0)
 	c.drop, c.nodes[2].down = nil, true
 	elect("queue")
-	c.call(n, Ask{Credit: &core.Credit{Stream: queue, Consumer: core.ConsumerID(queue), Messages: 1}})
+	c.call(n, &request.Credit{Args: &core.Credit{Stream: queue, Consumer: core.ConsumerID(queue), Messages: 1}})
 	c.check("while node 3 may have consumers", consumer.received, "[]")
 	c.kill(c.nodes[2])
 	c.check("after its failure", consumer.received, "[0]")
@@ -48,7 +51,7 @@ func TestNewLeaderGetsTheAppendsInFlightAndDoesNotWaitForAFailedNode(t *testing.
 func TestTransferContinuesWithTheSuccessorsAcknowledgment(t *testing.T) {
 	c := newTestCluster(t, 3)
 	n, id := c.nodes[1], c.define("log", mirror2, 2, 1)
-	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Appends: []core.Append{{Stream: id, Records: make([]core.Record, 1)}}}})
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Append{Appends: []core.Append{{Stream: id, Records: make([]core.Record, 1)}}}})
 	c.process(n)
 	c.perform(n, c.step(n, Event{Kind: Harmed, ID: uint64(id), Err: errCorrupt}))
 	c.settle()
@@ -59,7 +62,7 @@ func TestChangeOfAnotherNodeKeepsTheConsumers(t *testing.T) {
 	c := newTestCluster(t, 3)
 	n, id := c.nodes[0], c.defineQueue("queue", mirror2, 1, 2)
 	c.subscribe(c.nodes[1], id, 1)
-	c.call(n, Ask{Operate: &core.Operation{Drain: &core.Draining{Node: 3}}})
+	c.call(n, &request.Operate{Args: &core.Operation{Drain: &core.Draining{Node: 3}}})
 	c.check("ready, unacknowledged and consumers", c.inspect(n, id), "0 1 1")
 }
 
@@ -81,9 +84,9 @@ func TestCompactedStreamForgetsAbortedTransactionsAfterACheckpoint(t *testing.T)
 func TestEachStepAppliesTheCommandsThatFitItsBudget(t *testing.T) {
 	c := newCrowd(t, 1, 0, 1)
 	for round := range 2 {
-		var asks []*Ask
+		var asks []request.Request
 		for i := range 5 {
-			asks = append(asks, &Ask{Put: []core.Change{{Key: fmt.Sprint(round, i), Value: []byte{1}}}, PutDone: func(core.Revision, error) {}})
+			asks = append(asks, &request.Put{Changes: []core.Change{{Key: fmt.Sprint(round, i), Value: []byte{1}}}, Done: func(core.Revision, error) {}})
 		}
 		before := c.node.agreed.Applied
 		c.ask(asks...)
@@ -97,8 +100,8 @@ func TestEachStepAppliesTheCommandsThatFitItsBudget(t *testing.T) {
 func TestStreamThatIsCreatedAndRemovedInOneStepIsNotPublished(t *testing.T) {
 	c := newTestCluster(t, 1)
 	n := c.nodes[0]
-	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Define: &core.Definition{Name: "s", Policy: core.Majority(1)}, StreamDone: func(*core.Stream, error) {}}})
-	c.check("removal, and streams", []any{c.call(n, Ask{Remove: true, Name: "s"}), len(n.view.streams)}, "[ok 0]")
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Define{Args: &core.Definition{Name: "s", Policy: core.Majority(1)}, Done: func(*core.Stream, error) {}}})
+	c.check("removal, and streams", []any{c.call(n, &request.Remove{Name: "s"}), len(n.view.streams)}, "[ok 0]")
 }
 
 func TestRestartedQueueFreesItsUnusedSpace(t *testing.T) {
@@ -133,7 +136,7 @@ func TestVoteOfAnEarlierProcessSurvivesTheReplayOfAModeChange(t *testing.T) {
 		n, id := c.nodes[2], c.define("log", mirror3, 1, 2, 3)
 		c.dropReplication(id, 3)
 		c.kill(n)
-		c.call(c.nodes[0], Ask{Name: "log", Alter: &core.Alteration{Policy: &raft3}})
+		c.call(c.nodes[0], &request.Alter{Name: "log", Args: &core.Alteration{Policy: &raft3}})
 		c.run(core.Second / 2)
 		c.restart(n, func(cfg *Config) {
 			recoveredIn(cfg, id).State = core.HardState{Epoch: c.nodes[0].meta.Catalog.Stream(id).Epoch - core.Epoch(age), Vote: 20}
@@ -147,7 +150,7 @@ func TestMemberDoesNotReportUncommittedMetadataAsApplied(t *testing.T) {
 	c := newTestCluster(t, 3)
 	n := c.nodes[0]
 	c.dropReplication(core.CatalogStream, 2, 3)
-	c.call(n, Ask{Put: []core.Change{{Key: "k", Value: []byte{1}}}})
+	c.call(n, &request.Put{Changes: []core.Change{{Key: "k", Value: []byte{1}}}})
 	turn := c.step(n, Event{Kind: Message, Peer: runOf(2), Msg: &core.Beat{Sent: c.now, Health: *c.nodes[1].peers.Own()}})
 	c.check("applied index", sentBy[*core.BeatAnswer](turn)[0].Applied, n.agreed.Log.Status().Last-1)
 }

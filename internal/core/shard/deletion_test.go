@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 // queueWithDeadLetter creates the queue "q" on node 1. The front end is forwarding its only message.
@@ -25,11 +26,11 @@ func (c *testCluster) checkRemnant(id core.StreamID) {
 	c.check("stream exists", leader.meta.Stream(id) != nil, true)
 	for _, n := range c.nodes[:2] {
 		c.check("inspection", c.inspect(n, id), core.NotExist)
-		c.check("purge", c.call(n, Ask{Purge: &core.PurgeAsk{Stream: id}}), core.NotExist)
+		c.check("purge", c.call(n, &request.Purge{Args: &core.PurgeAsk{Stream: id}}), core.NotExist)
 		c.check("publication", c.produce(n, id), core.NotExist)
-		c.check("subscription", c.call(n, Ask{Holder: &testConsumer{}, Attach: &core.Attach{Stream: id, Consumer: 1}}), core.NotExist)
+		c.check("subscription", c.call(n, &request.Attach{Holder: &testConsumer{}, Args: &core.Attach{Stream: id, Consumer: 1}}), core.NotExist)
 	}
-	c.call(leader, Ask{ForwardDone: &ForwardDone{Stream: id}})
+	c.call(leader, &request.Forwarded{Args: &ForwardDone{Stream: id}})
 	c.run(core.Second / 5)
 	c.check("stream exists after the dead letter was stored", leader.meta.Stream(id) != nil, false)
 }
@@ -41,9 +42,9 @@ func TestDeletedQueueForwardsItsDeadLetters(t *testing.T) {
 				id := c.queueWithDeadLetter(false)
 				consumer := c.subscribe(n, id, 0)
 				if targetDown {
-					c.call(c.nodes[0], Ask{ForwardDone: &ForwardDone{Stream: id, Err: errTargetDown}})
+					c.call(c.nodes[0], &request.Forwarded{Args: &ForwardDone{Stream: id, Err: errTargetDown}})
 				}
-				deletion := c.call(n, Ask{Put: []core.Change{{Stream: "q", IfID: id, KeepDeadLetters: true}, {Key: "k", Expect: core.NoRevision}}})
+				deletion := c.call(n, &request.Put{Changes: []core.Change{{Stream: "q", IfID: id, KeepDeadLetters: true}, {Key: "k", Expect: core.NoRevision}}})
 				c.check("deletion at first", deletion, "waiting")
 				c.run(remnantWaitMax + core.Second/5)
 				c.check("deletion", deletion, "ok")
@@ -58,8 +59,8 @@ func TestAutoDeleteQueueForwardsItsDeadLettersToATargetThatWasDown(t *testing.T)
 	forEachLayout(t, func(c *testCluster) {
 		n, id := c.nodes[0], c.queueWithDeadLetter(true)
 		c.subscribe(n, id, 0)
-		c.call(n, Ask{ForwardDone: &ForwardDone{Stream: id, Err: errTargetDown}})
-		c.call(n, Ask{Detach: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
+		c.call(n, &request.Forwarded{Args: &ForwardDone{Stream: id, Err: errTargetDown}})
+		c.call(n, &request.Detach{Args: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
 		c.checkRemnant(id)
 	})
 }
@@ -67,7 +68,7 @@ func TestAutoDeleteQueueForwardsItsDeadLettersToATargetThatWasDown(t *testing.T)
 func TestDeletionLeavesNoRemnantUnlessRequested(t *testing.T) {
 	forEachLayout(t, func(c *testCluster) {
 		n, id := c.nodes[0], c.queueWithDeadLetter(false)
-		c.check("deletion", c.call(n, Ask{Put: []core.Change{{Stream: "q", IfID: id}}}), "ok")
+		c.check("deletion", c.call(n, &request.Put{Changes: []core.Change{{Stream: "q", IfID: id}}}), "ok")
 		c.check("stream exists", n.meta.Stream(id) != nil, false)
 	})
 }
@@ -76,11 +77,11 @@ func TestAutoDeleteQueueIsNotReportedWhileItForwardsItsLastDeadLetters(t *testin
 	forEachLayout(t, func(c *testCluster) {
 		n, id := c.nodes[0], c.queueWithDeadLetter(true)
 		c.subscribe(n, id, 0)
-		c.call(n, Ask{Detach: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
+		c.call(n, &request.Detach{Args: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
 		inspection := c.inspect(n, id)
 		c.run(core.Second / 5)
 		c.check("exists during the attempt", n.meta.Stream(id) != nil, true)
-		c.call(n, Ask{ForwardDone: &ForwardDone{Stream: id}})
+		c.call(n, &request.Forwarded{Args: &ForwardDone{Stream: id}})
 		c.run(core.Second)
 		c.check("inspection", inspection, core.NotExist)
 	})
@@ -111,8 +112,8 @@ func TestOnlyAQueueThatCannotElectALeaderIsDeletedWithItsDeadLetters(t *testing.
 	}
 }
 
-func deleteIfUnused(id core.StreamID, more ...core.Change) Ask {
-	return Ask{Put: append([]core.Change{{Stream: "q", IfID: id, KeepDeadLetters: true, IfUnused: true}}, more...)}
+func deleteIfUnused(id core.StreamID, more ...core.Change) request.Request {
+	return &request.Put{Changes: append([]core.Change{{Stream: "q", IfID: id, KeepDeadLetters: true, IfUnused: true}}, more...)}
 }
 
 // blockMetadata keeps changes of the metadata from being committed. It replaces drop.
@@ -128,7 +129,7 @@ func TestQueueWithAConsumerIsNotDeletedIfUnused(t *testing.T) {
 				id := define()
 				c.subscribe(c.nodes[1], id, 0)
 				c.check("deletion with a consumer", c.call(n, deleteIfUnused(id)), core.Locked)
-				c.call(c.nodes[1], Ask{Detach: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
+				c.call(c.nodes[1], &request.Detach{Args: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
 				deletion := c.call(n, deleteIfUnused(id))
 				c.run(remnantWaitMax + core.Second/5)
 				c.check("deletion without a consumer", deletion, "ok")
@@ -146,7 +147,7 @@ func TestConsumerWaitsForTheResultOfADeletionIfUnused(t *testing.T) {
 			race := func(more ...core.Change) (deletion, subscription *result) {
 				c.blockMetadata()
 				deletion = c.call(c.nodes[2], deleteIfUnused(id, more...))
-				subscription = c.call(n, Ask{Holder: &testConsumer{}, Attach: &core.Attach{Stream: id, Consumer: core.ConsumerID(id), Messages: 1}})
+				subscription = c.call(n, &request.Attach{Holder: &testConsumer{}, Args: &core.Attach{Stream: id, Consumer: core.ConsumerID(id), Messages: 1}})
 				c.run(core.Second / 10)
 				c.check("subscription during the deletion", subscription, "waiting")
 				c.drop = nil
@@ -159,7 +160,7 @@ func TestConsumerWaitsForTheResultOfADeletionIfUnused(t *testing.T) {
 			c.check("acknowledgment", c.acknowledge(n, id, 0), "ok")
 			c.check("ready, unacknowledged and consumers", c.inspect(n, id), "0 0 1")
 
-			c.call(n, Ask{Detach: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
+			c.call(n, &request.Detach{Args: &core.DetachAsk{Stream: id, Consumer: core.Consumer{ID: core.ConsumerID(id)}}})
 			deletion, subscription = race()
 			c.check("deletion", deletion, "ok")
 			c.check("subscription after the deletion", subscription, core.NotExist)
@@ -172,8 +173,8 @@ func TestSingleMessagesCanBeFetchedDuringADeletionIfUnused(t *testing.T) {
 		n, id := c.nodes[1], c.defineQueue("q", mirror2, 1, 2)
 		c.blockMetadata()
 		deletion := c.call(n, deleteIfUnused(id))
-		c.check("attached", c.call(n, Ask{Holder: &testConsumer{}, Attach: &core.Attach{Stream: id, Consumer: 1, Aside: true}}), "ok")
-		c.call(n, Ask{Credit: &core.Credit{Stream: id, Consumer: 1, Messages: 1}})
+		c.check("attached", c.call(n, &request.Attach{Holder: &testConsumer{}, Args: &core.Attach{Stream: id, Consumer: 1, Aside: true}}), "ok")
+		c.call(n, &request.Credit{Args: &core.Credit{Stream: id, Consumer: 1, Messages: 1}})
 		c.check("ready, unacknowledged and consumers", c.inspect(n, id), "0 1 0")
 		c.check("deletion", deletion, "waiting")
 	})
@@ -192,7 +193,7 @@ func TestNewLeaderLearnsItsConsumersBeforeADeletionIfUnused(t *testing.T) {
 			}
 			return claim || answer
 		}
-		c.call(c.nodes[0], Ask{Name: "q", Move: []core.NodeID{2, 1}})
+		c.call(c.nodes[0], &request.Move{Name: "q", To: []core.NodeID{2, 1}})
 		c.run(core.Second / 2)
 		c.check("leader", c.nodes[1].meta.Stream(id).Leader, 2)
 		deletion := c.call(c.nodes[1], deleteIfUnused(id))

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 func TestMetadataElectionPrecedesTheOthers(t *testing.T) {
@@ -58,12 +59,12 @@ func TestStreamWithAWaitingPublisherCampaignsBeforeIdleOnes(t *testing.T) {
 	c := newTestCluster(t, 3)
 	for i := range 1000 {
 		def := core.Definition{Name: strconv.Itoa(i), Policy: core.Majority(3), At: []core.NodeID{1, 2, 3}}
-		c.nodes[0].inbox = append(c.nodes[0].inbox, Event{Kind: Asked, Ask: &Ask{Define: &def, StreamDone: func(*core.Stream, error) {}}})
+		c.nodes[0].inbox = append(c.nodes[0].inbox, Event{Kind: Asked, Ask: &request.Define{Args: &def, Done: func(*core.Stream, error) {}}})
 	}
 	c.run(core.Second)
 	n, used := c.nodes[2], c.define("used", core.Majority(3), 1, 2, 3)
 	c.step(n, exited(1, 2)...)
-	c.step(n, Event{Kind: Asked, Ask: &Ask{Appends: []core.Append{{Stream: used, Records: make([]core.Record, 1)}}}})
+	c.step(n, Event{Kind: Asked, Ask: &request.Append{Appends: []core.Append{{Stream: used, Records: make([]core.Record, 1)}}}})
 	for range 30 { // node 3 would leave the last stream to node 2 for 450 ms
 		c.now += 10 * core.Millisecond
 		for _, m := range sentBy[*core.Replicate](c.step(n)) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/rpc"
 )
 
@@ -36,36 +37,36 @@ func (s *Shard) eachLed(cost int, visit func([]*copyOf), done func()) {
 }
 
 // figures reports the state of all streams that this node leads.
-func (s *Shard) figures(a *Ask) {
+func (s *Shard) figures(a *request.Figures) {
 	all := make([]core.Figures, 0, s.figuresCount+s.figuresCount/8)
 	s.eachLed(1, func(led []*copyOf) {
 		from := len(all)
 		for _, c := range led {
 			all = append(all, c.figures())
 		}
-		if to := len(all); a.AddFigures != nil {
-			s.loop.Answer(func() { a.AddFigures(all[from:to]) })
+		if to := len(all); a.Add != nil {
+			s.loop.Answer(func() { a.Add(all[from:to]) })
 		}
 	}, func() {
 		s.figuresCount = len(all)
-		later(s.loop, a.Figures)(all)
+		later(s.loop, a.Done)(all)
 	})
 }
 
 // listTiered reports the state of the tiered streams that this node leads.
-func (s *Shard) listTiered(a *Ask) {
+func (s *Shard) listTiered(a *request.ListTiered) {
 	var all []*core.TierFigures
 	s.eachLed(0, func(led []*copyOf) {
 		for _, c := range led {
-			if c.retention.Polled(a.Tiered) {
+			if c.retention.Polled(a.Args) {
 				all = append(all, c.retention.TierFigures())
 			}
 		}
-	}, func() { later(s.loop, a.TieredDone)(all) })
+	}, func() { later(s.loop, a.Done)(all) })
 }
 
 // surveyLed reports the progress of the replicas of all streams that this node leads.
-func (s *Shard) surveyLed(a *Ask) {
+func (s *Shard) surveyLed(a *request.SurveyLed) {
 	type progress struct { // much smaller than a core.Survey
 		def     *core.Stream
 		held    core.Index
@@ -83,7 +84,7 @@ func (s *Shard) surveyLed(a *Ask) {
 		s.loop.Answer(func() {
 			for _, p := range part {
 				about = core.Survey{Leads: true, Held: p.held, Lone: p.lone, Stalled: p.stalled, Copies: p.copies}
-				a.SurveyLed(p.def, &about)
+				a.Each(p.def, &about)
 			}
 		})
 	}, func() { later(s.loop, a.Done)(nil) })

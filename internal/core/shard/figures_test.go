@@ -6,15 +6,16 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/replica"
+	"trine/internal/core/shard/request"
 )
 
 func (c *testCluster) figuresOf(n *testNode) (all []core.Figures) {
-	c.call(n, Ask{Figures: func(f []core.Figures) { all = f }})
+	c.call(n, &request.Figures{Done: func(f []core.Figures) { all = f }})
 	return all
 }
 
 func (c *testCluster) surveyOf(n *testNode, a core.SurveyAsk) core.Survey {
-	return c.call(n, Ask{Survey: &a}).value.(core.Survey)
+	return c.call(n, &request.Survey{Args: &a}).value.(core.Survey)
 }
 
 func TestFiguresDescribeTheStreamsThatANodeLeads(t *testing.T) {
@@ -42,7 +43,7 @@ func TestMessageThatWaitsForTheDiskCountsAsReady(t *testing.T) {
 	n, id := c.nodes[0], c.defineQueue("queue", mirror2, 1, 2)
 	c.subscribe(n, id, 0)
 	n.dropTail(n.copies[id])
-	turn := c.step(n, Event{Kind: Asked, Ask: &Ask{Credit: &core.Credit{Stream: id, Consumer: core.ConsumerID(id), Messages: 1}}})
+	turn := c.step(n, Event{Kind: Asked, Ask: &request.Credit{Args: &core.Credit{Stream: id, Consumer: core.ConsumerID(id), Messages: 1}}})
 	f := n.copies[id].figures()
 	c.check("loads, ready and unacknowledged messages", []any{len(turn.Loads), f.Ready, f.Lent}, "[1 1 0]")
 	c.notify(n, Event{Kind: Failed, ID: turn.Loads[0].ID, Err: errCorrupt})
@@ -54,12 +55,12 @@ func TestEachStepCollectsTheFiguresThatFitItsBudget(t *testing.T) {
 	for budget, want := range map[int]string{2 + ledBatch - 1: "[31] false", 2 + ledBatch: "[31 32] false", 4 + 2*ledBatch: "[31 32 32] true"} {
 		c.node.loop.SetBudget(budget, c.node.finish)
 		parts, done := []int{}, false
-		c.ask(&Ask{AddFigures: func(part []core.Figures) { parts = append(parts, len(part)) }, Figures: func([]core.Figures) { done = true }})
+		c.ask(&request.Figures{Add: func(part []core.Figures) { parts = append(parts, len(part)) }, Done: func([]core.Figures) { done = true }})
 		c.check(fmt.Sprint("parts and completion with a budget of ", budget), fmt.Sprint(parts, done), want)
 		c.runFinely(50*core.Millisecond, nothing)
 	}
 	c = newCrowd(t, 1, 0, 1)
-	c.ask(&Ask{AddFigures: func([]core.Figures) { t.Error("got an empty part") }, Figures: func([]core.Figures) {}})
+	c.ask(&request.Figures{Add: func([]core.Figures) { t.Error("got an empty part") }, Done: func([]core.Figures) {}})
 }
 
 func TestSurveyReportsWhatItIsAskedFor(t *testing.T) {
@@ -83,8 +84,8 @@ func TestSurveyReportsWhatItIsAskedFor(t *testing.T) {
 	c.check("first range", []any{first.Unsettled, first.Lent}, "[[{0 0}] [{0 0}]]")
 	c.check("usage of a stream", c.surveyOf(leader, core.SurveyAsk{Stream: id, Usage: true}).Usage.Reserved, 1+int64(id))
 	c.check("usage of the disk", c.surveyOf(follower, core.SurveyAsk{Stream: core.CatalogStream, Here: true, Usage: true}).Usage.Reserved, 1)
-	c.check("compaction", c.call(leader, Ask{Survey: &core.SurveyAsk{Stream: id, Cleaned: true}}), core.Survey{Cleaned: 4})
-	c.check("without a replica", c.call(c.nodes[2], Ask{Survey: &core.SurveyAsk{Stream: id}}), core.NotLeader)
+	c.check("compaction", c.call(leader, &request.Survey{Args: &core.SurveyAsk{Stream: id, Cleaned: true}}), core.Survey{Cleaned: 4})
+	c.check("without a replica", c.call(c.nodes[2], &request.Survey{Args: &core.SurveyAsk{Stream: id}}), core.NotLeader)
 	for _, n := range []*testNode{leader, follower} {
 		for _, here := range []bool{false, true} {
 			s := c.surveyOf(n, core.SurveyAsk{Stream: core.CatalogStream, Here: here, Unsettled: 1})

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 // testConsumer records what its node tells a consumer.
@@ -48,16 +49,16 @@ func newQueueCluster(t *testing.T, settings core.QueueSettings) *queueCluster {
 func (c *queueCluster) consume(node core.NodeID, exclusive bool) *testConsumer {
 	consumer, n := &testConsumer{}, c.nodes[node-1]
 	c.lastID++
-	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Holder: consumer,
-		Done:   func(err error) { consumer.attached, consumer.err = err == nil, err },
-		Attach: &core.Attach{Stream: c.stream, Consumer: c.lastID, Messages: 10, Renew: true, Exclusive: exclusive}}})
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Attach{Holder: consumer,
+		Done: func(err error) { consumer.attached, consumer.err = err == nil, err },
+		Args: &core.Attach{Stream: c.stream, Consumer: c.lastID, Messages: 10, Renew: true, Exclusive: exclusive}}})
 	c.run(100 * core.Millisecond)
 	return consumer
 }
 
 func (c *queueCluster) accept(node core.NodeID, consumer core.ConsumerID, o core.Offset) {
 	n := c.nodes[node-1]
-	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Settles: []core.Settle{{Stream: c.stream, Consumer: consumer,
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Settle{Settles: []core.Settle{{Stream: c.stream, Consumer: consumer,
 		Verdicts: []core.Verdict{{From: o, To: o, Outcome: core.Accept}}}}}})
 	c.run(100 * core.Millisecond)
 }

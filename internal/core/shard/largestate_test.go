@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 func TestLongTailOfAQueueIsAppliedInSeveralSteps(t *testing.T) {
@@ -12,7 +13,7 @@ func TestLongTailOfAQueueIsAppliedInSeveralSteps(t *testing.T) {
 	id, follower := c.defineQueue("q", core.Majority(3), 1, 2, 3), c.nodes[1]
 	records := slices.Repeat([]core.Record{{Stamp: -1, Value: make([]byte, 64)}}, 1024)
 	for range 3 * applyMessagesMax / len(records) {
-		c.notify(c.nodes[0], Event{Kind: Asked, Ask: &Ask{Appends: []core.Append{{Stream: id, Records: records}}}})
+		c.notify(c.nodes[0], Event{Kind: Asked, Ask: &request.Append{Appends: []core.Append{{Stream: id, Records: records}}}})
 	}
 	c.run(core.Second)
 	r := follower.copies[id]
@@ -37,7 +38,7 @@ func TestStateLimitOfAFollowerStopsTheQueueAtItsLeader(t *testing.T) {
 	for i := range records {
 		records[i] = core.Record{Stamp: -1, Expires: 1<<42 + core.Stamp(i*i*i%1_000_003)}
 	}
-	c.notify(leader, Event{Kind: Asked, Ask: &Ask{Appends: []core.Append{{Stream: id, Records: records}}}})
+	c.notify(leader, Event{Kind: Asked, Ask: &request.Append{Appends: []core.Append{{Stream: id, Records: records}}}})
 	c.run(2 * core.Second)
 	refused := c.produce(leader, id)
 	c.run(core.Second)

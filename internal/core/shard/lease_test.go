@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 func TestRaftLeaderIsConfirmedOnceForEachNewLease(t *testing.T) {
@@ -91,7 +92,7 @@ func TestNewLeaseDoesNotWakeEmptyQueuesWithoutConsumers(t *testing.T) {
 		Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}}
 	used := c.create(queue)
 	queue.Name = "empty"
-	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &Ask{Define: &queue, StreamDone: func(*core.Stream, error) {}}})
+	n.inbox = append(n.inbox, Event{Kind: Asked, Ask: &request.Define{Args: &queue, Done: func(*core.Stream, error) {}}})
 	c.run(3 * core.Second)
 	if empty := n.copies[n.meta.Catalog.ByName("empty").ID]; !empty.Ready {
 		t.Fatal("the empty queue is not ready")

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/replica"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
 )
 
@@ -29,10 +30,10 @@ func TestNewConnectionRepeatsWhatThePreviousOneHasLost(t *testing.T) {
 		consumer := c.subscribe(n, queue, 10)
 		c.subscribe(n, other, 10)
 		c.cutLink(1, 3)
-		c.call(leader, Ask{Name: "moved", Alter: &core.Alteration{At: []core.NodeID{1, 2}}})
+		c.call(leader, &request.Alter{Name: "moved", Args: &core.Alteration{At: []core.NodeID{1, 2}}})
 		c.produce(leader, queue)
-		results := []*result{c.produce(leader, mirrored), c.call(n, Ask{Put: []core.Change{{Key: "k", Value: []byte{1}, NoWait: true}}}),
-			c.call(n, Ask{Sync: true}), c.produce(n, queue)}
+		results := []*result{c.produce(leader, mirrored), c.call(n, &request.Put{Changes: []core.Change{{Key: "k", Value: []byte{1}, NoWait: true}}}),
+			c.call(n, &request.Sync{}), c.produce(n, queue)}
 		c.check("before", results, "[waiting waiting waiting waiting]")
 		c.reconnect(leader, n)
 		c.check("at once", results[:3], "[1 ok ok]")
@@ -96,7 +97,7 @@ func TestExitedLeaderIsReplacedAtOnce(t *testing.T) {
 		old.down = true
 		var results []*result
 		for _, n := range c.nodes[1:] {
-			results = append(results, c.call(n, Ask{Sync: true}), c.call(n, Ask{Put: []core.Change{{Key: "k", Value: []byte{1}, Expect: core.AnyRevision, NoWait: true}}}))
+			results = append(results, c.call(n, &request.Sync{}), c.call(n, &request.Put{Changes: []core.Change{{Key: "k", Value: []byte{1}, Expect: core.AnyRevision, NoWait: true}}}))
 		}
 		results = append(results, c.produce(n, raft), c.produce(n, mirrored))
 		c.kill(old)
@@ -114,8 +115,8 @@ func TestSilentNodeIsFencedAndRejoins(t *testing.T) {
 		raft, mirrored, queue := c.define("raft", raft3, 1, 2, 3), c.define("mirror", mirror3, 1, 2, 3), c.defineQueue("queue", mirror2, 1, 2)
 		c.subscribe(old, queue, 1)
 		c.cutNode(1)
-		own := []*result{c.produce(old, mirrored), c.acknowledge(old, queue, 0), c.call(old, Ask{Trim: &core.Trim{Stream: mirrored, Before: 1}})}
-		question := c.call(other, Ask{Question: &core.Question{Stream: mirrored}})
+		own := []*result{c.produce(old, mirrored), c.acknowledge(old, queue, 0), c.call(old, &request.Trim{Args: &core.Trim{Stream: mirrored, Before: 1}})}
+		question := c.call(other, &request.Question{Args: &core.Question{Stream: mirrored}})
 		c.run(3 * core.Second)
 		c.check("question to the silent leader", question, core.Unknown)
 		c.check("views", []bool{other.view.nodes[0].Suspended, other.view.nodes[0].Silent, old.view.nodes[0].Doubted, old.view.freshness.Stale}, "[true true true true]")
@@ -136,8 +137,8 @@ func TestNodeThatCannotReachTheMetadataLeaderUsesARelay(t *testing.T) {
 	n, id := c.nodes[2], c.define("log", core.Majority(2), 2, 1)
 	c.cutLink(1, 3)
 	c.run(3 * core.Second)
-	put := c.call(n, Ask{Put: []core.Change{{Key: "k", Value: []byte{1}, NoWait: true}}})
-	c.check("put and sync", []*result{put, c.call(n, Ask{Sync: true})}, "[ok ok]")
+	put := c.call(n, &request.Put{Changes: []core.Change{{Key: "k", Value: []byte{1}, NoWait: true}}})
+	c.check("put and sync", []*result{put, c.call(n, &request.Sync{})}, "[ok ok]")
 	c.check("unreachable in the view of the relay", c.nodes[1].view.nodes[2].Health.Unreachable, "[1]")
 	c.notify(c.nodes[1], Event{Kind: Message, Peer: runOf(1), Msg: &core.Leading{Leads: []core.Lead{{Stream: id, Gen: 1, Epoch: 9, Leader: 1}}}})
 	c.check("announced leader", n.meta.LeaderOf(id), 1)
@@ -160,7 +161,7 @@ func TestSuspendedProcessDoesNotSuspectItsPeers(t *testing.T) {
 func TestLongerFailureTimeoutDelaysTheFailover(t *testing.T) {
 	c := newTestCluster(t, 3)
 	n := c.nodes[0]
-	c.check("set", c.call(n, Ask{Operate: &core.Operation{FailureTimeoutMs: 3000}}), "ok")
+	c.check("set", c.call(n, &request.Operate{Args: &core.Operation{FailureTimeoutMs: 3000}}), "ok")
 	c.run(3 * core.Second)
 	c.cutNode(3)
 	c.run(2 * core.Second)
@@ -178,7 +179,7 @@ func TestNodeWithAStalledDiskGivesUpItsLeaderships(t *testing.T) {
 		followed := c.define("followed", mirror2, 2, 1)
 		n.dropTail(n.copies[followed])
 		n.ignoresLoads = true
-		read := c.call(n, Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: followed, BytesMax: 1}}, Copy: true}})
+		read := c.call(n, &request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: followed, BytesMax: 1}}, Copy: true}})
 		for range 20 {
 			c.notify(n, Event{Kind: Measured, Disk: &core.DiskStats{Pending: 5 * core.Second}})
 			penalized := n.peers.Verdict.Penalty > 0
@@ -200,9 +201,9 @@ func TestHeartbeatTimesOutTheAppendsOfClients(t *testing.T) {
 		id := c.define("log", raft3, 1, 2, 3)
 		c.dropReplication(id, 2, 3)
 		a := core.Append{Stream: id, Ack: core.AckCommit, WaitMax: core.Second / 4, Records: []core.Record{{Value: make([]byte, 5000)}}}
-		gathered := c.call(c.nodes[1], Ask{Appends: []core.Append{a}})
+		gathered := c.call(c.nodes[1], &request.Append{Appends: []core.Append{a}})
 		a.Records, a.Batch = nil, shardtest.Batch(-1, 0, 1, "m")
-		own := c.call(c.nodes[0], Ask{Appends: []core.Append{a}})
+		own := c.call(c.nodes[0], &request.Append{Appends: []core.Append{a}})
 		c.run(core.Second / 2)
 		c.check("results", []*result{gathered, own}, []core.Kind{core.Unknown, core.Unknown})
 		for i, n := range c.nodes[:2] {
@@ -234,7 +235,7 @@ func TestIdleStreamsCauseNoWorkAndUseNoMemory(t *testing.T) {
 		c.check("keeps a copy of its state", c.nodes[0].copies[ids[1]].Appended() == appended, false)
 		epoch := c.nodes[0].copies[ids[2]].Epoch
 		own := core.Append{Stream: ids[0], Ack: core.AckCommit, Batch: shardtest.Batch(-1, 0, 1, "m")}
-		results := []*result{c.call(c.nodes[0], Ask{Appends: []core.Append{own}}), c.produce(c.nodes[1], ids[1]), c.produce(c.nodes[1], ids[2])}
+		results := []*result{c.call(c.nodes[0], &request.Append{Appends: []core.Append{own}}), c.produce(c.nodes[1], ids[1]), c.produce(c.nodes[1], ids[2])}
 		c.run(core.Second / 5)
 		c.check("appends, and the epoch of the queue with a message", []any{results, c.nodes[0].copies[ids[2]].Epoch}, []any{"[1 1 1]", epoch})
 	})
@@ -276,7 +277,7 @@ func TestNodeWithAFullDiskGetsTheMetadataFromARelay(t *testing.T) {
 	}
 	c.notify(n, Event{Kind: Measured, Disk: &core.DiskStats{Full: true}})
 	c.run(core.Second / 2)
-	c.check("put", c.call(c.nodes[0], Ask{Put: []core.Change{{Key: "k", Value: []byte{1}}}}), "ok")
+	c.check("put", c.call(c.nodes[0], &request.Put{Changes: []core.Change{{Key: "k", Value: []byte{1}}}}), "ok")
 }
 
 func TestRestoredContactRepeatsRegistrationsAndAnnouncements(t *testing.T) {
@@ -345,7 +346,7 @@ func TestNewLeaseContinuesWhatHasWaitedForIt(t *testing.T) {
 		n.lease.Disconnected(2)
 		n.lease.Disconnected(3)
 		c.produce(n, id)
-		sync := c.call(n, Ask{Sync: true})
+		sync := c.call(n, &request.Sync{})
 		c.run(core.Second / 10)
 		state := func() []any { return []any{consumer.received, sync, n.view.nodes[0].Doubted} }
 		c.check("without a lease", state(), "[[0] waiting true]")
@@ -364,7 +365,7 @@ func TestRefusedCommandIsRepeatedWithTheNextHeartbeat(t *testing.T) {
 		}
 		return ok
 	}
-	results := []*result{c.call(n, Ask{Put: []core.Change{{Key: "k", Value: []byte{1}}}}), c.call(n, Ask{Sync: true})}
+	results := []*result{c.call(n, &request.Put{Changes: []core.Change{{Key: "k", Value: []byte{1}}}}), c.call(n, &request.Sync{})}
 	c.drop = nil
 	c.run(core.Second / 10)
 	c.check("results", results, "[ok ok]")

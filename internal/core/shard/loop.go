@@ -115,6 +115,7 @@ func (s *Shard) event(e *Event) {
 	case Message:
 		s.message(e.Peer, e.Msg, e.Delay)
 	case LinkUp:
+		s.membership.ObserveVersion(e.Version)
 		s.linkUp(e.Peer)
 	case LinkDown:
 		s.linkDown(e.Peer, e.Gone)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
 )
 
@@ -63,7 +64,7 @@ func TestTruncationConfirmsALoss(t *testing.T) {
 	c.write(n, id, 1)
 	c.kill(c.nodes[0])
 	c.drop = nil
-	c.check("elect", c.call(n, Ask{Operate: &core.Operation{Elect: &core.Elect{Stream: "log", Node: 3}}}), "ok")
+	c.check("elect", c.call(n, &request.Operate{Args: &core.Operation{Elect: &core.Elect{Stream: "log", Node: 3}}}), "ok")
 	both := core.LossCounts{Certain: 1, Possible: 1}
 	c.checkLosses(both, both)
 }
@@ -73,7 +74,7 @@ func TestFailoverIsALossOnlyIfTheLeaderAcknowledgedAlone(t *testing.T) {
 		forEachLayout(t, func(c *testCluster) {
 			n, id := c.nodes[2], c.define("log", mirror2, 3, 2)
 			c.dropReplication(id, 2)
-			c.call(n, Ask{Appends: []core.Append{{Stream: id, Ack: ack, Batch: shardtest.Batch(-1, 0, 1, "m")}}})
+			c.call(n, &request.Append{Appends: []core.Append{{Stream: id, Ack: ack, Batch: shardtest.Batch(-1, 0, 1, "m")}}})
 			c.run(300 * core.Millisecond)
 			c.cutNode(3)
 			c.run(3 * core.Second)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
 )
 
@@ -22,10 +23,10 @@ func TestRequestForSeveralShardsReachesAllOfThem(t *testing.T) {
 	c := newConfiguredCluster(t, 1, func(cfg *Config) { cfg.Shards = 2 })
 	n, ids := c.nodes[0], c.streamOfEachShard()
 	appends := []core.Append{{Stream: ids[1], Records: make([]core.Record, 1)}, {Stream: ids[2], Records: make([]core.Record, 1)}}
-	c.perform(n, c.stepShard(n, Control, Event{Kind: Asked, Ask: &Ask{Appends: appends}}))
+	c.perform(n, c.stepShard(n, Control, Event{Kind: Asked, Ask: &request.Append{Appends: appends}}))
 	c.check("the control step has ended", []bool{n.loop.Out == nil, n.Data(1).loop.Exclusive}, "[true false]")
 	c.settle()
-	c.check("read", c.call(n, Ask{Read: &core.Read{Parts: []core.ReadPart{{Stream: ids[1], BytesMax: 1000}, {Stream: ids[2], BytesMax: 1000}}}}), 2)
+	c.check("read", c.call(n, &request.Read{Args: &core.Read{Parts: []core.ReadPart{{Stream: ids[1], BytesMax: 1000}, {Stream: ids[2], BytesMax: 1000}}}}), 2)
 	before := n.Data(1).Held()
 	n.Data(1).loader.IndexBytes = 1000
 	c.check("memory of an index", n.Data(1).Held()-before, 1000)

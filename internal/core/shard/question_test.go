@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 func TestQuestionToASilentLeaderFailsAtOnce(t *testing.T) {
@@ -17,8 +18,8 @@ func TestQuestionToASilentLeaderFailsAtOnce(t *testing.T) {
 		}
 	}
 	var err error
-	asker.inbox = append(asker.inbox, Event{Kind: Asked, Ask: &Ask{Question: &core.Question{Stream: id},
-		QuestionDone: func(_ []byte, e error) { err = e }}})
+	asker.inbox = append(asker.inbox, Event{Kind: Asked, Ask: &request.Question{Args: &core.Question{Stream: id},
+		Done: func(_ []byte, e error) { err = e }}})
 	if c.run(10 * core.Millisecond); core.KindOf(err) != core.Unavailable {
 		t.Errorf("got %v, want an immediate refusal", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 // queueClient publishes to and consumes from a queue on a single node.
@@ -30,7 +31,7 @@ func newQueueClient(t testing.TB) *queueClient {
 }
 
 // ask makes requests in one step, and runs the node until nothing follows from them. No time passes.
-func (q *queueClient) ask(asks ...*Ask) {
+func (q *queueClient) ask(asks ...request.Request) {
 	n := q.node
 	for _, a := range asks {
 		n.inbox = append(n.inbox, Event{Kind: Asked, Ask: a})
@@ -48,15 +49,15 @@ func (q *queueClient) publish(n int, r core.Record) {
 		for i := range records {
 			records[i] = r
 		}
-		q.ask(&Ask{Appends: []core.Append{{Stream: q.stream, Records: records}}})
+		q.ask(&request.Append{Appends: []core.Append{{Stream: q.stream, Records: records}}})
 	}
 }
 
 func (q *queueClient) attach(consumers, prefetch int) {
-	var asks []*Ask
+	var asks []request.Request
 	for i := range core.ConsumerID(consumers) {
-		asks = append(asks, &Ask{Holder: q, Done: func(error) {},
-			Attach: &core.Attach{Stream: q.stream, Consumer: i + 1, Messages: int32(prefetch), Renew: true, Bytes: 1 << 50}})
+		asks = append(asks, &request.Attach{Holder: q, Done: func(error) {},
+			Args: &core.Attach{Stream: q.stream, Consumer: i + 1, Messages: int32(prefetch), Renew: true, Bytes: 1 << 50}})
 	}
 	q.ask(asks...)
 }
@@ -75,7 +76,7 @@ func BenchmarkQueueGrowth(b *testing.B) {
 				i, last := random.IntN(len(q.unacked)), len(q.unacked)-1
 				l := q.unacked[i]
 				q.unacked[i], q.unacked = q.unacked[last], q.unacked[:last]
-				q.ask(&Ask{Settles: []core.Settle{{Stream: q.stream, Consumer: l.Consumer,
+				q.ask(&request.Settle{Settles: []core.Settle{{Stream: q.stream, Consumer: l.Consumer,
 					Verdicts: []core.Verdict{{From: l.Offset, To: l.Offset, Outcome: core.Accept}}}}})
 			}
 		})
@@ -97,7 +98,7 @@ func BenchmarkDeliveriesWaitingForTheDisk(b *testing.B) {
 				q.node.dropTail(c)
 				q.unacked = make([]core.Lend, 0, messages)
 				b.StartTimer()
-				if q.ask(&Ask{Credit: &core.Credit{Stream: q.stream, Consumer: 1, Messages: int32(messages)}}); len(q.unacked) != messages {
+				if q.ask(&request.Credit{Args: &core.Credit{Stream: q.stream, Consumer: 1, Messages: int32(messages)}}); len(q.unacked) != messages {
 					b.Fatalf("%d deliveries", len(q.unacked))
 				}
 			}

@@ -3,6 +3,7 @@ package shard
 import (
 	"trine/internal/core"
 	"trine/internal/core/pace"
+	"trine/internal/core/shard/request"
 )
 
 // Destinations of an event other than a data shard. The control shard processes both kinds.
@@ -42,25 +43,24 @@ func (r Router) issuer(id uint64) int {
 	return int(id % (r.data + 1))
 }
 
-// Route calls to with the destination of an event: the index of a data shard, Control or Barrier. It splits an Ask
+// Route calls to with the destination of an event: the index of a data shard, Control or Barrier. It splits a request
 // whose appends or settlements belong to several shards, and calls to once for each of them.
 func (r Router) Route(e Event, to func(shard int, e Event)) {
-	switch {
-	case r.data == 0:
+	if r.data == 0 {
 		to(Control, e)
-	case e.Kind == Asked && len(e.Ask.Appends) > 0:
-		routeParts(r, e, e.Ask.Appends, to, func(a *core.Append) core.StreamID { return a.Stream },
-			func(part []core.Append) *Ask { return &Ask{Appends: part} })
-	case e.Kind == Asked && len(e.Ask.Settles) > 0:
-		routeParts(r, e, e.Ask.Settles, to, func(x *core.Settle) core.StreamID { return x.Stream },
-			func(part []core.Settle) *Ask { return &Ask{Settles: part} })
-	default:
+	} else if a, ok := e.Ask.(*request.Append); ok && len(a.Appends) > 0 {
+		routeParts(r, e, a.Appends, to, func(a *core.Append) core.StreamID { return a.Stream },
+			func(part []core.Append) request.Request { return &request.Append{Appends: part} })
+	} else if s, ok := e.Ask.(*request.Settle); ok && len(s.Settles) > 0 {
+		routeParts(r, e, s.Settles, to, func(x *core.Settle) core.StreamID { return x.Stream },
+			func(part []core.Settle) request.Request { return &request.Settle{Settles: part} })
+	} else {
 		to(r.destination(&e), e)
 	}
 }
 
-// routeParts routes the items of an Ask. Those of one shard keep their order.
-func routeParts[T any](r Router, e Event, items []T, to func(int, Event), stream func(*T) core.StreamID, ask func([]T) *Ask) {
+// routeParts routes the items of a request. Those of one shard keep their order.
+func routeParts[T any](r Router, e Event, items []T, to func(int, Event), stream func(*T) core.StreamID, ask func([]T) request.Request) {
 	var counts [DataShardsMax + 1]int32
 	for i := range items {
 		counts[r.Of(stream(&items[i]))]++
@@ -112,10 +112,11 @@ func (r Router) destination(e *Event) int {
 	case Message:
 		return r.messageDestination(e.Msg)
 	case Asked:
-		if e.Ask.Figures != nil || e.Ask.SurveyLed != nil || e.Ask.Progress != nil || e.Ask.Tiered != nil {
+		scope := e.Ask.Scope()
+		if scope.Report {
 			return Control
 		}
-		return r.streamDestination(askStream(e.Ask))
+		return r.streamDestination(scope.Stream)
 	}
 	return Barrier
 }
@@ -154,45 +155,4 @@ func requestStream(b core.Body) core.StreamID {
 		return b.Stream
 	}
 	return core.StreamOf(b)
-}
-
-// askStream returns the stream whose shard handles a request other than appends and settlements, or 0 if there is none.
-func askStream(a *Ask) core.StreamID {
-	switch {
-	case a.Read != nil && len(a.Read.Parts) > 0:
-		return a.Read.Parts[0].Stream
-	case a.Credit != nil:
-		return a.Credit.Stream
-	case a.Question != nil:
-		return a.Question.Stream
-	case a.Answered != nil:
-		return a.Answered.Question.Stream.ID
-	case a.Attach != nil:
-		return a.Attach.Stream
-	case a.Detach != nil:
-		return a.Detach.Stream
-	case a.Find != nil:
-		return a.Find.Stream
-	case a.Track != nil:
-		return a.Track.Stream
-	case a.Tier != nil:
-		return a.Tier.Stream
-	case a.Limit != nil:
-		return a.Limit.Stream
-	case a.Survey != nil:
-		return a.Survey.Stream
-	case a.Expire != nil:
-		return a.Expire.Stream
-	case a.Trim != nil:
-		return a.Trim.Stream
-	case a.Inspect != nil:
-		return a.Inspect.Stream
-	case a.Purge != nil:
-		return a.Purge.Stream
-	case a.Adopt != nil:
-		return a.Adopt.Stream
-	case a.ForwardDone != nil:
-		return a.ForwardDone.Stream
-	}
-	return a.SyncFor
 }

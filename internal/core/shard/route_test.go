@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 func TestRouteKeepsTheOrderOfEachStreamsAppends(t *testing.T) {
@@ -18,7 +19,7 @@ func TestRouteKeepsTheOrderOfEachStreamsAppends(t *testing.T) {
 			id := core.StreamID(rng.IntN(12))
 			appends[i], want[id] = core.Append{Stream: id, Token: uint64(i)}, append(want[id], uint64(i))
 		}
-		r.Route(Event{Kind: Asked, Ask: &Ask{Appends: appends}}, func(to int, e Event) {
+		r.Route(Event{Kind: Asked, Ask: &request.Append{Appends: appends}}, func(to int, e Event) {
 			for _, a := range e.Ask.Appends {
 				if got[a.Stream] = append(got[a.Stream], a.Token); max(to, Control) != r.Of(a.Stream) {
 					t.Fatalf("stream %d of shard %d was routed to %d", a.Stream, r.Of(a.Stream), to)
@@ -54,20 +55,20 @@ func TestEventGoesToTheShardThatOwnsItsSubject(t *testing.T) {
 	const id = 77
 	r := Router{7}
 	owner := r.Of(id)
-	ask := func(a Ask) Event { return Event{Kind: Asked, Ask: &a} }
+	ask := func(a request.Request) Event { return Event{Kind: Asked, Ask: &a} }
 	message := func(m core.Message) Event { return Event{Kind: Message, Msg: m} }
 	request := func(b core.Body) Event { return message(&core.Request{ID: 7*3 + 4, Body: b}) }
 	for want, events := range map[int][]Event{
 		owner: {{Kind: Flushed, ID: 8*3 + uint64(owner)}, {Kind: Posted, ID: uint64(owner)}, {Kind: Began, ID: id},
 			message(&core.Replicate{Stream: id, Type: core.RepAppend}), message(&core.Response{ID: 8*3 + uint64(owner)}), message(&core.Lends{Stream: id}),
 			request(&core.CreditAsk{Credit: core.Credit{Stream: id}}), request(&core.DetachAsk{Stream: id}), request(&core.SurveyAsk{Stream: id}),
-			ask(Ask{Appends: []core.Append{{Stream: id}}}), ask(Ask{Settles: []core.Settle{{Stream: id}}}), ask(Ask{Survey: &core.SurveyAsk{Stream: id}})},
+			ask(&request.Append{Appends: []core.Append{{Stream: id}}}), ask(&request.Settle{Settles: []core.Settle{{Stream: id}}}), ask(&request.Survey{Args: &core.SurveyAsk{Stream: id}})},
 		Control: {{Kind: Tick}, {Kind: Measured}, {Kind: ProbeFailed}, {Kind: Redialed}, {Kind: Loaded, ID: 8}, message(&core.Beat{}), message(&core.BeatAnswer{}), message(&core.Probe{}),
-			message(&core.Replicate{Stream: core.CatalogStream, Type: core.RepAppend}), ask(Ask{Figures: func([]core.Figures) {}}),
-			ask(Ask{SurveyLed: func(*core.Stream, *core.Survey) {}}), ask(Ask{Progress: &core.ProgressAsk{}}), ask(Ask{Tiered: &core.TierPoll{}})},
+			message(&core.Replicate{Stream: core.CatalogStream, Type: core.RepAppend}), ask(&request.Figures{Done: func([]core.Figures) {}}),
+			ask(&request.SurveyLed{Each: func(*core.Stream, *core.Survey) {}}), ask(&request.Progress{Args: &core.ProgressAsk{}}), ask(&request.ListTiered{Args: &core.TierPoll{}})},
 		Barrier: {{Kind: LinkUp}, {Kind: Failed, ID: 9}, message(&core.Replicate{Stream: id, Type: core.RepVote}), message(&core.Response{ID: 8}), message(&core.Held{}),
-			request(&core.Propose{}), ask(Ask{Sync: true}), ask(Ask{Read: &core.Read{}}), ask(Ask{Appends: []core.Append{}}), ask(Ask{Settles: []core.Settle{}}),
-			ask(Ask{Appends: []core.Append{{Stream: core.CatalogStream}}})},
+			request(&core.Propose{}), ask(&request.Sync{}), ask(&request.Read{Args: &core.Read{}}), ask(&request.Append{Appends: []core.Append{}}), ask(&request.Settle{Settles: []core.Settle{}}),
+			ask(&request.Append{Appends: []core.Append{{Stream: core.CatalogStream}}})},
 	} {
 		for i, e := range events {
 			var got []int

@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
 )
 
@@ -57,31 +59,45 @@ func (r *result) Appended(_ uint64, a core.Appended, err error) { r.set(a.Base, 
 func (r *result) Settled(_ uint64, err error)                   { r.set("ok", err) }
 
 // call makes a request, and runs the cluster without letting time pass. It sets the callbacks.
-func (c *testCluster) call(n *testNode, a Ask) *result {
+func (c *testCluster) call(n *testNode, a request.Request) *result {
 	r := &result{}
-	for i := range a.Appends {
-		a.Appends[i].To = r
+	switch a := a.(type) {
+	case *request.Append:
+		for i := range a.Appends {
+			a.Appends[i].To = r
+		}
+	case *request.Settle:
+		for i := range a.Settles {
+			a.Settles[i].To = r
+		}
 	}
-	for i := range a.Settles {
-		a.Settles[i].To = r
+	callbacks := []any{
+		func(err error) { r.set("ok", err) },
+		func(delayed bool) { r.set(delayed, nil) },
+		func(v []core.ReadAnswer) { r.set(len(v[0].Batches), v[0].Err) },
+		func(v core.Found, err error) { r.set(v.Offset, err) },
+		func(v core.Tracking, err error) { r.set(v.Offsets, err) },
+		func(v core.Survey, err error) { r.set(v, err) },
+		func(v core.Offset, err error) { r.set(v, err) },
+		func(v core.ProgressReport) { r.set(v, nil) },
+		func(v *core.TierFigures, err error) { r.set(v != nil, err) },
+		func(v []*core.TierFigures) { r.set(len(v), nil) },
+		func(v core.QueueInfo, err error) { r.set(fmt.Sprint(v.Ready, v.Lent, len(v.Consumers)), err) },
+		func(v int64, err error) { r.set(v, err) },
+		func(_ *core.Stream, err error) { r.set("ok", err) },
+		func(_ core.Revision, err error) { r.set("ok", err) },
+		func(v core.Leaving, err error) { r.set(v.Copies, err) },
+		func(v core.Remains, err error) { r.set(v.Living, err) },
+		func(v []byte, err error) { r.set(string(v), err) },
 	}
-	a.Done, a.LimitDone = func(err error) { r.set("ok", err) }, func(delayed bool) { r.set(delayed, nil) }
-	a.ReadDone = func(v []core.ReadAnswer) { r.set(len(v[0].Batches), v[0].Err) }
-	a.FindDone = func(v core.Found, err error) { r.set(v.Offset, err) }
-	a.TrackDone = func(v core.Tracking, err error) { r.set(v.Offsets, err) }
-	a.SurveyDone = func(v core.Survey, err error) { r.set(v, err) }
-	a.TrimDone = func(v core.Offset, err error) { r.set(v, err) }
-	a.ProgressDone = func(v core.ProgressReport) { r.set(v, nil) }
-	a.TierDone = func(v *core.TierFigures, err error) { r.set(v != nil, err) }
-	a.TieredDone = func(v []*core.TierFigures) { r.set(len(v), nil) }
-	a.InspectDone = func(v core.QueueInfo, err error) { r.set(fmt.Sprint(v.Ready, v.Lent, len(v.Consumers)), err) }
-	a.PurgeDone = func(v int64, err error) { r.set(v, err) }
-	a.StreamDone = func(_ *core.Stream, err error) { r.set("ok", err) }
-	a.PutDone = func(_ core.Revision, err error) { r.set("ok", err) }
-	a.LeavingDone = func(v core.Leaving, err error) { r.set(v.Copies, err) }
-	a.RemainsDone = func(v core.Remains, err error) { r.set(v.Living, err) }
-	a.QuestionDone = func(v []byte, err error) { r.set(string(v), err) }
-	c.notify(n, Event{Kind: Asked, Ask: &a})
+	own := reflect.New(reflect.TypeOf(a).Elem()) // the caller may use a again
+	own.Elem().Set(reflect.ValueOf(a).Elem())
+	for _, callback := range callbacks {
+		if done := own.Elem().FieldByName("Done"); done.IsValid() && done.Type() == reflect.TypeOf(callback) {
+			done.Set(reflect.ValueOf(callback))
+		}
+	}
+	c.notify(n, Event{Kind: Asked, Ask: own.Interface().(request.Request)})
 	return r
 }
 
@@ -93,7 +109,7 @@ func (c *testCluster) notify(n *testNode, events ...Event) {
 
 // produce appends one record, and asks for an acknowledgment of its commit.
 func (c *testCluster) produce(n *testNode, id core.StreamID, value ...byte) *result {
-	return c.call(n, Ask{Appends: []core.Append{{Stream: id, Ack: core.AckCommit, Records: []core.Record{{Stamp: -1, Value: value}}}}})
+	return c.call(n, &request.Append{Appends: []core.Append{{Stream: id, Ack: core.AckCommit, Records: []core.Record{{Stamp: -1, Value: value}}}}})
 }
 
 // defineQueue is like define for a queue.
@@ -105,17 +121,17 @@ func (c *testCluster) defineQueue(name string, p core.Policy, at ...core.NodeID)
 func (c *testCluster) subscribe(n *testNode, id core.StreamID, credit int32) *testConsumer {
 	c.t.Helper()
 	consumer := &testConsumer{}
-	c.check("attached", c.call(n, Ask{Holder: consumer, Attach: &core.Attach{Stream: id, Consumer: core.ConsumerID(id), Messages: credit}}), "ok")
+	c.check("attached", c.call(n, &request.Attach{Holder: consumer, Args: &core.Attach{Stream: id, Consumer: core.ConsumerID(id), Messages: credit}}), "ok")
 	return consumer
 }
 
 func (c *testCluster) acknowledge(n *testNode, id core.StreamID, o core.Offset) *result {
-	return c.call(n, Ask{Settles: []core.Settle{{Stream: id, Consumer: core.ConsumerID(id), Verdicts: []core.Verdict{{From: o, To: o, Outcome: core.Accept}}}}})
+	return c.call(n, &request.Settle{Settles: []core.Settle{{Stream: id, Consumer: core.ConsumerID(id), Verdicts: []core.Verdict{{From: o, To: o, Outcome: core.Accept}}}}})
 }
 
 // inspect returns the numbers of ready messages, of unacknowledged ones, and of consumers.
 func (c *testCluster) inspect(n *testNode, id core.StreamID) *result {
-	return c.call(n, Ask{Inspect: &core.InspectAsk{Stream: id}})
+	return c.call(n, &request.Inspect{Args: &core.InspectAsk{Stream: id}})
 }
 
 // watchMessages returns a counter of the messages of one type that match. It replaces drop.

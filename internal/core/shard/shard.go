@@ -6,6 +6,7 @@ import (
 	"trine/internal/core/replica"
 	"trine/internal/core/shard/placement"
 	"trine/internal/core/shard/readmem"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/step"
 )
 
@@ -14,9 +15,8 @@ type (
 	Event       = step.Event
 	Backlog     = step.Backlog
 	Kind        = step.Kind
-	Ask         = step.Ask
-	ForwardDone = step.ForwardDone
-	Answered    = step.Answered
+	ForwardDone = request.ForwardDone
+	Answered    = request.Answered
 	Turn        = step.Turn
 	View        = step.View
 	Freshness   = step.Freshness
@@ -100,6 +100,6 @@ type Options struct {
 	// PostponeRaiseKey is the key of a document that keeps that time from beginning.
 	PostponeRaiseKey string
 
-	// PauseKey is the key of a document that keeps a starting node from changing its streams until Ask.Resume.
+	// PauseKey is the key of a document that keeps a starting node from changing its streams until request.Resume.
 	PauseKey string
 }

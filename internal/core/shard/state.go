@@ -105,6 +105,7 @@ type nodeState struct {
 	changes   catalog.Changes                  // reused
 
 	stateBytes int       // as of the last call of reviewStates
+	postponed  bool      // changes of the metadata wait until it is no longer outdated
 	unplaced   []*copyOf // removed by the metadata, but kept until this process is a member
 	walks      map[local.Task]*walk
 	notices    notices
@@ -165,7 +166,6 @@ func New(cfg Config) (*Shard, error) {
 		n.shards = append(n.shards, &Shard{nodeState: n, loop: l})
 	}
 	s, machine := n.shards[Control], catalog.New(cmp.Or(cfg.Disk.Cluster, cfg.Cluster), cfg.Voters)
-	machine.Knows(cfg.Knows)
 	n.meta = metadata.New(s.loop, cfg.Self, &n.agreed.Replica, machine, n.opt.PauseKey, func(st *core.Stream) { s.of(st.ID).outbox.LeaderChanged(st) })
 	n.peers = peers.New(s.loop, n.meta)
 	n.lease = leases.New(s.loop, n.meta, n.peers, n.opt.Beat)
@@ -200,7 +200,7 @@ func (s *Shard) wireNode() {
 	n.disk = storage.Disk{Config: storage.Config{TailBytes: n.opt.TailBytes, TailsBytes: n.opt.TailsBytes,
 		StatesBytes: n.opt.StatesBytes, LargeState: n.opt.LargeState, ConsumerState: n.opt.ConsumerState, Supported: cfg.Knows}}
 	n.proposer = proposer.New(e)
-	n.membership = membership.New(e, membership.Config{Registration: registration, DiskVersion: d.Version, Initial: cfg.Born,
+	n.membership = membership.New(e, membership.Config{Registration: registration, Initial: cfg.Born,
 		RaiseAfter: n.opt.RaiseAfter, PostponeRaiseKey: n.opt.PostponeRaiseKey}, n.proposer.Leader)
 	n.commands = commands.Executor{Env: e, Supported: cfg.Knows, Sync: n.proposer.Sync, ProposeIfUnused: s.delivery.ProposeIfUnused}
 	n.planner = placement.New(e, placement.Config{Replicas: replicas, Usage: n.rebuild.Usage, Survey: s.survey, BalanceAfter: n.opt.EvenAfter,
@@ -241,9 +241,8 @@ func (s *Shard) wireShard() {
 	s.questions = question.Router{Env: e, Replicas: tableOf(n, func(c *copyOf) *question.Replica { return &c.question })}
 	s.syncer = proposer.NewSyncer(e, &n.proposer)
 	s.logConfig = replica.Config{Self: n.cfg.Self.Disk, LagMax: n.opt.LagMax, Failed: n.peers.DiskFailed,
-		SpareTailBytes:       s.writer.SpareTailBytes,
-		QuiesceWithoutFailed: func() bool { return e.Meta.Version >= core.CompactStateVersion },
-		FailureTimeout:       func() core.Time { return n.peers.Detector.GroupTimeout(n.lease.FailureTimeout(s.loop.Now.Mono)) },
+		SpareTailBytes: s.writer.SpareTailBytes,
+		FailureTimeout: func() core.Time { return n.peers.Detector.GroupTimeout(n.lease.FailureTimeout(s.loop.Now.Mono)) },
 		Exclusion: func(id core.StreamID, d core.DiskID) replica.Exclusion {
 			if !n.peers.Penalized {
 				return replica.Included

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/request"
 )
 
 // defineMany creates streams on three nodes, each of which leads a third of them.
@@ -17,7 +18,7 @@ func (c *testCluster) defineMany(prefix string, count int, p core.Policy) {
 		changes = append(changes, core.Change{Define: &core.Definition{Name: fmt.Sprint(prefix, i), Policy: p, At: at}})
 	}
 	for batch := range slices.Chunk(changes, 500) {
-		created := c.call(c.nodes[0], Ask{Put: batch})
+		created := c.call(c.nodes[0], &request.Put{Changes: batch})
 		c.run(core.Second)
 		c.check("creation", created, "ok")
 	}
@@ -91,7 +92,7 @@ func TestRepeatedWalksAreCombinedAndSurviveRemovals(t *testing.T) {
 	for range 10 {
 		n.walk(local.Task{Name: "test"}, func(r *copyOf) { visits[r]++ }, func() { completions++ })
 	}
-	c.call(n, Ask{Put: []core.Change{{Stream: "s40"}, {Stream: "s1"}, {Stream: "s2"}}})
+	c.call(n, &request.Put{Changes: []core.Change{{Stream: "s40"}, {Stream: "s1"}, {Stream: "s2"}}})
 	c.run(2 * core.Second)
 	c.check("replicas", len(n.list[1:]), 57)
 	for _, r := range n.list[1:] {

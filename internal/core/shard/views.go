@@ -58,9 +58,16 @@ func (s *Shard) configOf(c *copyOf) replica.Config {
 // disk follow it.
 func (s *Shard) catalogChanged() {
 	ch, machine := &s.changes, s.meta.Catalog
-	machine.Changes(ch)
 	s.meta.PublishVersion(s.cfg.Knows)
 	s.lease.FollowTimeout()
+	if s.meta.Outdated() {
+		s.followOutdated()
+		return
+	}
+	machine.Changes(ch)
+	if s.postponed {
+		s.endPostponement(ch)
+	}
 	s.earliesDue = true
 	var removed []*copyOf
 	for _, st := range ch.Gone {

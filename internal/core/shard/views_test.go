@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
 )
 
@@ -49,7 +50,7 @@ func TestClusterRestartsFromItsDisks(t *testing.T) {
 					c.check("streams before an election", len(n.view.streams), 3)
 				}
 			}
-			sync := c.call(c.nodes[2], Ask{Sync: true})
+			sync := c.call(c.nodes[2], &request.Sync{})
 			c.run(3 * core.Second)
 			for _, id := range ids {
 				c.write(c.nodes[1], id)
@@ -109,9 +110,9 @@ func TestRestartedNodeFollowsWhatHappenedMeanwhile(t *testing.T) {
 	removed, moved, changed := c.define("removed", mirror2, 1, 3), c.define("moved", mirror2, 1, 3), c.define("changed", mirror3, 1, 2, 3)
 	kept := c.create(core.Definition{Name: "kept", Policy: mirror2, At: []core.NodeID{1, 3}, Keep: core.Keep{MsMax: 60_000}})
 	c.kill(n)
-	c.call(leader, Ask{Remove: true, Name: "removed"})
-	c.call(leader, Ask{Name: "moved", Move: []core.NodeID{1, 2}})
-	c.call(leader, Ask{Name: "changed", Alter: &core.Alteration{Policy: &raft3}})
+	c.call(leader, &request.Remove{Name: "removed"})
+	c.call(leader, &request.Move{Name: "moved", To: []core.NodeID{1, 2}})
+	c.call(leader, &request.Alter{Name: "changed", Args: &core.Alteration{Policy: &raft3}})
 	c.run(3 * core.Second)
 	c.write(leader, changed)
 	written := len(n.writes)
@@ -125,13 +126,13 @@ func TestRestartedNodeFollowsWhatHappenedMeanwhile(t *testing.T) {
 }
 
 func TestRestartedPrimaryPausesUntilItIsResumed(t *testing.T) {
-	for name, resume := range map[string]Ask{"forced": {Resume: true}, "document deleted": {Put: []core.Change{{Key: "pause", Expect: core.AnyRevision}}}} {
+	for name, resume := range map[string]request.Request{"forced": {Resume: true}, "document deleted": {Put: []core.Change{{Key: "pause", Expect: core.AnyRevision}}}} {
 		c := newTestCluster(t, 1)
 		n := c.nodes[0]
 		queue := c.create(core.Definition{Name: "q", Policy: core.Single(core.FlushEach), At: []core.NodeID{1},
 			Queue: &core.QueueSettings{TTLMs: 1000, DeliveryLimit: -1, ForwardTo: []byte("x")}})
 		log := c.create(core.Definition{Name: "log", Policy: core.Single(core.FlushEach), At: []core.NodeID{1}, Keep: core.Keep{MsMax: 1000}})
-		c.call(n, Ask{Put: []core.Change{{Key: "pause", Value: []byte{1}}}})
+		c.call(n, &request.Put{Changes: []core.Change{{Key: "pause", Value: []byte{1}}}})
 		c.restart(n, func(cfg *Config) { cfg.Options.PauseKey, n.writes = "pause", nil })
 		c.run(2 * core.Second)
 		state := func() []any {
@@ -150,7 +151,7 @@ func TestModeChangesKeepTheLogAndItsClients(t *testing.T) {
 		consumer := c.subscribe(n, id, 10)
 		for i, p := range []core.Policy{raft3, core.Mirror(3, core.FlushLazy), raft3, mirror3} {
 			epoch := n.copies[id].Log.Status().Epoch
-			c.check("alter", c.call(n, Ask{Name: "q", Alter: &core.Alteration{Policy: &p}}), "ok")
+			c.check("alter", c.call(n, &request.Alter{Name: "q", Args: &core.Alteration{Policy: &p}}), "ok")
 			appended := c.produce(n, id)
 			c.run(150 * core.Millisecond)
 			r := n.copies[id]
@@ -172,7 +173,7 @@ func TestReplicasMoveToOtherNodes(t *testing.T) {
 			old, id := c.nodes[0], c.defineQueue("q", p, 1, 2)
 			c.run(6 * core.Second) // the new replica needs a checkpoint
 			c.check("voters", len(old.copies[id].Log.Voters()), map[bool]int{true: 2}[p.Raft()])
-			c.check("move", c.call(old, Ask{Name: "q", Move: []core.NodeID{3, 2}}), "ok")
+			c.check("move", c.call(old, &request.Move{Name: "q", To: []core.NodeID{3, 2}}), "ok")
 			c.run(6 * core.Second)
 			c.write(old, id)
 			c.run(core.Second / 2)
@@ -188,11 +189,11 @@ func TestCatchUpFollowsItsRateLimit(t *testing.T) {
 	for range 8 {
 		c.write(leader, id, make([]byte, 500<<10)...)
 	}
-	c.call(leader, Ask{Name: "log", Move: []core.NodeID{1, 3}})
+	c.call(leader, &request.Move{Name: "log", To: []core.NodeID{1, 3}})
 	c.run(2 * core.Second)
 	usage := c.surveyOf(n, core.SurveyAsk{Stream: core.CatalogStream, Here: true, Usage: true}).Usage
 	c.check("catching up, and listed", []any{n.copies[id].rebuild.CatchingUp(), len(usage.Rebuilds)}, "[true 1]")
-	c.call(n, Ask{Copying: &core.Copying{}})
+	c.call(n, &request.LimitCopying{Args: &core.Copying{}})
 	c.check("end without a limit", n.copies[id].Next, 9)
 }
 
@@ -200,10 +201,10 @@ func TestDrainedNodeGivesUpItsReplicasAndIsRemoved(t *testing.T) {
 	c := newTestCluster(t, 3)
 	leader, n, id := c.nodes[0], c.nodes[2], c.define("log", mirror2, 3, 1)
 	pinned := c.define("raft", raft3, 3, 1, 2)
-	c.check("drain", c.call(leader, Ask{Operate: &core.Operation{Drain: &core.Draining{Node: 3}}}), "ok")
-	c.check("replicas left", c.call(leader, Ask{Leaving: 3}), 2)
+	c.check("drain", c.call(leader, &request.Operate{Args: &core.Operation{Drain: &core.Draining{Node: 3}}}), "ok")
+	c.check("replicas left", c.call(leader, &request.Leaving{Node: 3}), 2)
 	c.run(5 * core.Second)
-	c.check("replicas left, and leads", []any{c.call(leader, Ask{Leaving: 3}), n.copies[pinned].Leads}, "[1 false]")
+	c.check("replicas left, and leads", []any{c.call(leader, &request.Leaving{Node: 3}), n.copies[pinned].Leads}, "[1 false]")
 	c.checkReplicas(id, 1, 1, 2)
 	n.meta.Node(3).Former = []core.DiskID{30}
 	n.nodesChanged()
@@ -213,10 +214,10 @@ func TestDrainedNodeGivesUpItsReplicasAndIsRemoved(t *testing.T) {
 func TestForcedElectionContinuesARaftGroupWithoutItsMajority(t *testing.T) {
 	c := newTestCluster(t, 3)
 	n, id := c.nodes[0], c.define("log", core.Majority(2), 1, 3)
-	c.check("other voters", c.call(n, Ask{Remains: "log"}), "[3]")
+	c.check("other voters", c.call(n, &request.Remains{Name: "log"}), "[3]")
 	c.kill(c.nodes[2])
 	c.run(core.Second)
-	c.check("elect", c.call(n, Ask{Operate: &core.Operation{Elect: &core.Elect{Stream: "log", Node: 1, Force: true}}}), "ok")
+	c.check("elect", c.call(n, &request.Operate{Args: &core.Operation{Elect: &core.Elect{Stream: "log", Node: 1, Force: true}}}), "ok")
 	c.run(2 * core.Second)
 	c.check("append, and Raft", []any{c.produce(n, id), n.copies[id].Raft}, "[1 true]")
 }
@@ -228,7 +229,7 @@ func TestUncleanElectionRewindsAFollower(t *testing.T) {
 	c.write(n, id, 1)
 	c.kill(c.nodes[0])
 	c.drop = nil
-	c.check("elect", c.call(n, Ask{Operate: &core.Operation{Elect: &core.Elect{Stream: "log", Node: 3}}}), "ok")
+	c.check("elect", c.call(n, &request.Operate{Args: &core.Operation{Elect: &core.Elect{Stream: "log", Node: 3}}}), "ok")
 	c.run(core.Second)
 	c.check("log", []int{n.logged("new leader may be missing acknowledged messages"), n.logged("truncating applied entries to match the leader's shorter log")}, "[1 1]")
 	c.checkReplicas(id, 1, 2, 3)
@@ -271,7 +272,7 @@ func TestFencedQueueEndsItsConsumersAndResumesAsWritable(t *testing.T) {
 	n, id := c.nodes[2], c.defineQueue("q", mirror2, 1, 2)
 	consumer := c.subscribe(n, id, 1)
 	setRole := func(role core.Role) {
-		c.check("alter", c.call(n, Ask{Name: "q", Alter: &core.Alteration{Role: &core.RoleChange{Role: role}}}), "ok")
+		c.check("alter", c.call(n, &request.Alter{Name: "q", Args: &core.Alteration{Role: &core.RoleChange{Role: role}}}), "ok")
 	}
 	setRole(core.RoleFenced)
 	c.check("consumer and append", []any{core.KindOf(consumer.err), c.produce(n, id)}, []core.Kind{core.NotWritable, core.NotWritable})
@@ -288,7 +289,7 @@ func TestClusterVersionIsRaisedOnceAllNodesAreUpgraded(t *testing.T) {
 		c.check("version", n.view.version, want)
 	}
 	runs = runs.Begin(2)
-	c.call(n, Ask{Runs: &runs})
+	c.call(n, &request.SetDiskRuns{Args: &runs})
 	c.check("run of the disk", n.meta.Node(1).DiskRun, runs.Now())
 }
 
@@ -296,7 +297,7 @@ func TestWitnessVotesInPlaceOfAFailedReplica(t *testing.T) {
 	c := newConfiguredCluster(t, 3, func(cfg *Config) { cfg.Witness = cfg.Self.Node == 3 })
 	n, witness, id := c.nodes[0], c.nodes[2], c.define("log", core.Majority(2), 1, 2)
 	for _, p := range []core.Policy{mirror2, core.Majority(2)} {
-		c.call(n, Ask{Name: "log", Alter: &core.Alteration{Policy: &p}})
+		c.call(n, &request.Alter{Name: "log", Args: &core.Alteration{Policy: &p}})
 		c.run(2 * core.Second)
 	}
 	d := witness.Digests()[1]
@@ -324,7 +325,7 @@ func TestFullDiskLeavesTheStreamToTheOtherReplicas(t *testing.T) {
 			appended := c.produce(other, id)
 			c.run(core.Second / 5)
 			c.check("append, in sync, and leads", []any{appended, other.copies[id].InSync(n.cfg.Self.Disk), n.copies[id].Leads}, "[1 false false]")
-			c.call(other, Ask{Remove: true, Name: "log"})
+			c.call(other, &request.Remove{Name: "log"})
 			c.check("entries remain while the disk is full", n.indexes(id) != nil, true)
 			n.refuse = nil
 			c.run(core.Second)
@@ -337,7 +338,7 @@ func TestEventsOfTheNodeChangeItsState(t *testing.T) {
 	forEachLayout(t, func(c *testCluster) {
 		n, id := c.nodes[0], c.define("log", mirror2, 1, 2)
 		c.notify(n, Event{Kind: Congested, Gone: true})
-		appended := c.call(n, Ask{Appends: []core.Append{{Stream: id, Batch: shardtest.Batch(-1, 0, 1, "m")}}})
+		appended := c.call(n, &request.Append{Appends: []core.Append{{Stream: id, Batch: shardtest.Batch(-1, 0, 1, "m")}}})
 		c.check("append to a congested disk", appended, core.Unavailable)
 		c.notify(n, Event{Kind: Congested}, Event{Kind: Harmed, ID: 99, Err: errCorrupt}, Event{Kind: Harmed, ID: uint64(id), Err: errCorrupt})
 		c.run(10 * core.Millisecond)
@@ -360,7 +361,7 @@ func TestDiskKeepsTheRecordsOfAStreamWithObjects(t *testing.T) {
 	r := n.copies[id]
 	for _, u := range []core.ManifestUpdate{{Op: core.ManifestOpen}, {Op: core.ManifestAdd, LastIndex: r.Applied, LastEpoch: r.Epoch, Object: &core.TierObject{ID: 1, Next: 1, Bytes: 9}}} {
 		u.Directory = "d"
-		c.check("update", c.call(n, Ask{Tier: &core.TierRequest{Stream: id, Update: &u}}), true)
+		c.check("update", c.call(n, &request.Tier{Args: &core.TierRequest{Stream: id, Update: &u}}), true)
 	}
 	c.check("retention on the disk", n.lastWrite(id, func(w core.Write) bool { return w.Keep != nil }).Keep.MsMax, 0)
 	c.check("checkpoint", r.storage.Checkpointed(), r.Applied)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 const untilIdleCheckpoint = 6 * core.Second
@@ -43,7 +44,7 @@ func TestVolatileQueueWritesOnlyItsBacklog(t *testing.T) {
 			c.check(body+" is written", n.hasWritten(body), i%2 == 1)
 		}
 		c.check("bytes in memory", n.copies[id].Log.Tail().Bytes(), 0)
-		c.call(n, Ask{Credit: &core.Credit{Stream: id, Consumer: core.ConsumerID(id), Messages: 1}})
+		c.call(n, &request.Credit{Args: &core.Credit{Stream: id, Consumer: core.ConsumerID(id), Messages: 1}})
 		c.check("deliveries", consumer.received, []core.Offset{0, 1, 2, 3, 4})
 	})
 }
@@ -70,7 +71,7 @@ func TestQueueThatIsNoLongerVolatileWritesItsEarlierMessages(t *testing.T) {
 		n, id := c.nodes[0], c.create(c.volatileQueue())
 		c.write(n, id, []byte("message")...)
 		settings := &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, ForwardTo: []byte("{}")}
-		c.check("alteration", c.call(n, Ask{Put: []core.Change{{Stream: "q", Alter: &core.Alteration{Queue: settings}}}}), "ok")
+		c.check("alteration", c.call(n, &request.Put{Changes: []core.Change{{Stream: "q", Alter: &core.Alteration{Queue: settings}}}}), "ok")
 		c.check("written", n.hasWritten("message"), true)
 	})
 }

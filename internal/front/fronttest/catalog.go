@@ -192,14 +192,8 @@ func (c cluster) SyncFor(id core.StreamID, done func(error)) {
 
 // put carries out changes, all or none.
 func (b *Broker) put(cs []core.Change) (core.Revision, error) {
-	if cmp.Or(b.version, core.ClusterVersion) < core.LinksVersion && catalog.UsesLinks(cs) {
-		return 0, core.NeedsVersion("link clusters", core.LinksVersion)
-	}
-	if err := core.CheckTiering(cs, cmp.Or(b.version, core.ClusterVersion)); err != nil {
+	if err := core.CheckTiering(cs); err != nil {
 		return 0, err
-	}
-	if cmp.Or(b.version, core.ClusterVersion) < core.QueueTrackingVersion && catalog.SetsQueueOptions(cs) {
-		return 0, core.NeedsVersion("set queue options", core.QueueTrackingVersion)
 	}
 	for _, c := range cs {
 		if c.If == nil {

@@ -107,7 +107,7 @@ func (b *Broker) appended(a *core.Append) (core.Appended, error) {
 			return out, failed(op, s.Name, core.Invalid, "neither batch nor records")
 		}
 		if a.Named != nil {
-			if err := cmp.Or(b.checkTrackingVersion(op), a.Named.Validate().OrNil()); err != nil {
+			if err := a.Named.Validate().OrNil(); err != nil {
 				return out, err
 			}
 		}

@@ -130,7 +130,7 @@ func (b *Broker) forward(l *log, f queue.Forwarding) {
 	done := func(err error) {
 		b.post(func() {
 			if l.queue != nil {
-				l.queue.Forwarded(f.Offset, err, cmp.Or(b.version, core.ClusterVersion))
+				l.queue.Forwarded(f.Offset, err)
 				b.turn(l)
 			}
 		})

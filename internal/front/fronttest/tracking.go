@@ -18,7 +18,7 @@ func (s streams) Track(r core.TrackRequest, done func(core.Tracking, error)) {
 func (b *Broker) track(r *core.TrackRequest) (core.Tracking, error) {
 	const op = "track"
 	l, err := b.present(op, r.Stream, 0, false)
-	switch err = cmp.Or(b.checkTrackingVersion(op), r.Validate().OrNil(), err); {
+	switch err = cmp.Or(r.Validate().OrNil(), err); {
 	case err != nil:
 	case r.Flush:
 		err = b.judge("flush", l.stream.Name)
@@ -36,11 +36,4 @@ func (b *Broker) track(r *core.TrackRequest) (core.Tracking, error) {
 	entries, full := l.memory.TrackingEntries(r, cmp.Or(b.version, core.ClusterVersion))
 	l.takeAll(entries)
 	return l.memory.Tracking(r.All, r.Name), full.OrNil()
-}
-
-func (b *Broker) checkTrackingVersion(op string) error {
-	if cmp.Or(b.version, core.ClusterVersion) < core.TrackingVersion {
-		return core.NeedsVersion(op, core.TrackingVersion)
-	}
-	return nil
 }

@@ -108,8 +108,6 @@ type Backup struct {
 	Internal func(o Object) bool
 	// Describes returns the object that a document is about; nil: those below Topics are about topics.
 	Describes func(key string) (o Object, ok bool)
-	// CheckVersion, if set, returns an error if a node in a cluster of that version might misread a document.
-	CheckVersion func(version int, key string, value []byte) error
 
 	// Rebind makes the document of a binding refer to this cluster's exchanges and streams. exchange receives the
 	// key and name of an exchange, and its revision in the other cluster.

@@ -81,7 +81,7 @@ func Restored(d *core.Definition) []byte {
 }
 
 // Follow returns labels with which the reconciler gives s its configured replication, and forgets any operator's choice.
-// New replicas catch up first. It requires core.DefaultReplicasVersion.
+// New replicas catch up first.
 func Follow(s *core.Stream, labels []byte) []byte {
 	return withField(withField(labels, chosenField, ""), configuredField, "pending"+interimSuffix+roleSuffix(s))
 }

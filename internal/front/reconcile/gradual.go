@@ -82,7 +82,7 @@ func Initial(c front.Cluster, mode Mode, p core.Policy) (Mode, core.Policy) {
 func WouldBeginWithTwoVoters(c Cluster, s *core.Stream, p core.Policy, nodes []core.NodeInfo) bool {
 	t := Target{Mode: ModeOf(p), Policy: p}
 	_, next := t.nextStep(s, nodes)
-	return p.Raft() && !next.Raft() && !s.Policy.Raft() && s.InSyncCount() == 2 && c.Version() >= core.DefaultReplicasVersion
+	return p.Raft() && !next.Raft() && !s.Policy.Raft() && s.InSyncCount() == 2
 }
 
 func isWitness(n core.NodeInfo) bool { return n.Witness }

@@ -20,9 +20,6 @@ const (
 
 	// correctionsMax is how often a stream is corrected without a pause.
 	correctionsMax = 3
-
-	// firstVersion is the highest cluster version of the first release that reconciles.
-	firstVersion = 15
 )
 
 // Options connect a Reconciler to its front end. The functions are called on the event loop.
@@ -226,7 +223,7 @@ func (r *Reconciler) tick(err error) {
 func (r *Reconciler) responsible() bool {
 	self := r.core.Self().Node
 	return !slices.ContainsFunc(r.core.Cluster().Nodes(), func(n core.NodeInfo) bool {
-		return n.Node < self && n.Alive && !n.Leaving && !n.Witness && n.Newest >= firstVersion && r.opts.Serves(&n)
+		return n.Node < self && n.Alive && !n.Leaving && !n.Witness && r.opts.Serves(&n)
 	})
 }
 
@@ -321,9 +318,6 @@ func (r *Reconciler) propose(batch []*entry, changes []core.Change) {
 // conditions returns the changes that make a Put fail unless the sources of the streams' targets are unchanged.
 func (r *Reconciler) conditions(streams []*core.Stream) (checks []core.Change) {
 	cluster := r.core.Cluster()
-	if cluster.Version() < core.LinksVersion {
-		return nil
-	}
 	var keys []string
 	for _, s := range streams {
 		keys = append(keys, r.opts.Sources(s)...)

@@ -13,7 +13,7 @@ import (
 const (
 	configuredField = "configured" // the Mode that was last applied, followed by roleSuffix
 	keptField       = "kept"       // keptAll, or the shorter retention that was not applied
-	verifiedField   = "verified"   // see verification.go
+	verifiedField   = "verified"   // see legacy.go
 	chosenField     = "chosen"     // see choice.go
 )
 
@@ -39,11 +39,8 @@ func ModeOf(p core.Policy, nodes ...core.NodeID) Mode {
 }
 
 // Labels returns the labels for a new stream with this mode. own is nil, or a JSON object with at least one field.
-func (m Mode) Labels(c Cluster, own []byte) []byte {
-	fields := member(configuredField, string(m))
-	if c.Version() >= permanentVersion {
-		fields += "," + member(verifiedField, permanent)
-	}
+func (m Mode) Labels(own []byte) []byte {
+	fields := member(configuredField, string(m)) + "," + member(verifiedField, permanent)
 	if len(own) == 0 {
 		return []byte("{" + fields + "}")
 	}

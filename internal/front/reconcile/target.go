@@ -2,7 +2,6 @@ package reconcile
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 
@@ -53,7 +52,7 @@ func (t *Target) alteration(c Cluster, s *core.Stream) *core.Alteration {
 		}
 		labels = withField(labels, chosenField, choice)
 		if needsVerification(s) {
-			labels = withField(labels, verifiedField, verification(c, s, *cmp.Or(a.Policy, &s.Policy)))
+			labels = withField(labels, verifiedField, permanent)
 		}
 	}
 	keep, kept := t.retention(s, r.origin)

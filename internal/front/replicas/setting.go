@@ -61,9 +61,5 @@ func Set(c front.Cluster, n int, expect core.Revision, done func(error)) {
 		done(core.Fail(op, core.Invalid, "invalid number %d: %v", n, err))
 		return
 	}
-	if c.Version() < core.DefaultReplicasVersion {
-		done(core.NeedsVersion(op, core.DefaultReplicasVersion))
-		return
-	}
 	front.UpdateOnLoop(c, front.Applying(core.Change{Key: Key, Value: []byte(strconv.Itoa(n)), Expect: expect}), done)
 }

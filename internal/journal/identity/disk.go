@@ -11,6 +11,9 @@ import (
 	"trine/internal/journal/vfs"
 )
 
+// formatReplacementID is the first format in which a directory can have a replacement ID.
+const formatReplacementID = 2
+
 // loadOrCreate reads the file "disk", or creates it in an empty directory.
 func (s *Store) loadOrCreate() error {
 	b, err := s.readRecord(diskName, diskMagic)
@@ -131,7 +134,7 @@ func (s *Store) ReplaceDiskID(as core.DiskID) error {
 	}
 	old := s.replacementID
 	s.replacementID = as
-	version := max(s.version.Load(), 2) // the first with a replacement ID
+	version := max(s.version.Load(), formatReplacementID)
 	err := s.writeDisk(int(version))
 	if err != nil {
 		s.replacementID = old

@@ -12,9 +12,6 @@ import (
 	"trine/internal/front/audit"
 )
 
-// streamVersion is the cluster version from which no node copies the audit streams to a backup or a standby cluster.
-const streamVersion = 12
-
 // MinStreamBytes is the smallest Options.StreamBytes.
 const MinStreamBytes = 64 << 20
 
@@ -42,9 +39,6 @@ func (s *streamSink) close() {}
 
 // prepare returns the stream. It creates it if necessary, and applies this node's limits once.
 func (s *streamSink) prepare(ctx context.Context) (*core.Stream, error) {
-	if s.core.Cluster().Version() < streamVersion {
-		return nil, core.NeedsVersion("store the audit log in a stream", streamVersion)
-	}
 	d := s.definition
 	err := front.AwaitUpdate(ctx, s.core.Cluster(), func(tx *front.Tx) error {
 		if stream := s.core.Streams().Lookup(d.Name); stream == nil {

@@ -22,9 +22,6 @@ const (
 )
 
 const (
-	// blockVersion is the cluster version from which every node enforces blocks.
-	blockVersion = 14
-
 	blocksMax           = 10_000
 	blockedNameBytesMax = 1024
 )
@@ -137,8 +134,6 @@ func (g *Gate) checkBlock(name string, by Principal) error {
 	_, exists := s.blocks[name]
 	backend, _ := SplitName(name)
 	switch {
-	case g.cluster.Version() < blockVersion:
-		return core.NeedsVersion("blocking a user", blockVersion)
 	case name == "" || len(name) > blockedNameBytesMax:
 		return failure(op, "", core.Invalid, fmt.Sprintf("the name must have 1 to %d bytes", blockedNameBytesMax))
 	case NameMatches(name, by.AuditBackend(), by.User):

@@ -96,9 +96,6 @@ func (m *Manager) checkNew(link Link) error {
 		return Errorf(core.Invalid, "invalid link name %.80q (use up to 64 letters, digits, dots, hyphens and "+
 			"underscores, and begin with a letter or digit)", link.Name)
 	}
-	if m.cluster.Version() < core.LinksVersion {
-		return core.NeedsVersion("create link", core.LinksVersion)
-	}
 	if err := link.Selection.Check(); err != nil {
 		return err
 	}

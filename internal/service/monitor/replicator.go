@@ -82,18 +82,13 @@ func (e *Ends) Clamp(ctx context.Context, s core.StreamID, at core.Offset) (core
 // Err returns why the first stream that exists was unavailable, or nil.
 func (e *Ends) Err() error { return e.err }
 
-// Unchecked is Err for a takeover, which must not wait for a node that is down. It returns the names of the
-// unavailable streams that have no reachable leader, and an error if any other one was unavailable.
-func (e *Ends) Unchecked(c front.Core) (names []string, err error) {
+// ErrIfLed is like Err, but returns nil if only streams without a reachable leader were unavailable.
+func (e *Ends) ErrIfLed(c front.Core) error {
 	nodes := c.Cluster().Nodes()
 	for _, s := range c.Streams().List("") {
-		if e.ends[s.ID] >= 0 {
-			continue
+		if e.ends[s.ID] < 0 && slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Node == s.Leader && n.Reachable() }) {
+			return e.err
 		}
-		if slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Node == s.Leader && n.Reachable() }) {
-			err = e.err
-		}
-		names = append(names, s.Name)
 	}
-	return names, err
+	return nil
 }

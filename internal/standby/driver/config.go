@@ -90,9 +90,6 @@ func (e *endpoint) normalize(flag string) error {
 
 // site returns the number that identifies this cluster, which it generates on first use.
 func (d *Driver) site(ctx context.Context) (uint64, error) {
-	if version := d.cluster.Version(); version < core.LinksVersion {
-		return 0, core.NeedsVersion("create link", core.LinksVersion)
-	}
 	if _, found := d.cluster.Get(siteKey); !found {
 		id := strconv.FormatUint(max(rand.Uint64(), 1), 10)
 		err := d.put(ctx, core.Change{Key: siteKey, Value: []byte(id), Expect: core.NoRevision})

@@ -7,12 +7,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
-
-	"trine/internal/core"
 )
-
-// ExtendedVersion is the cluster version from which all nodes can match extended patterns.
-const ExtendedVersion = 16
 
 // re2SizeMax limits the characters and operators of a new RE2 pattern, with its repetitions written out.
 const re2SizeMax = 10000
@@ -54,20 +49,6 @@ func compile(pattern string, sizeMax int) (*Regexp, error) {
 		return nil, err
 	}
 	return &Regexp{extended: extended, size: len(extended.states)}, nil
-}
-
-// CheckVersion returns an error if a node of a cluster with that version might not understand one of the patterns.
-// Call it before storing them.
-func CheckVersion(version int, patterns ...string) error {
-	if version >= ExtendedVersion {
-		return nil
-	}
-	for _, pattern := range patterns {
-		if IsExtended(pattern) {
-			return core.Fail("store pattern", core.Invalid, "pattern `%.100s` %s", pattern, core.NeedsVersion("", ExtendedVersion).Detail)
-		}
-	}
-	return nil
 }
 
 // IsExtended reports whether a pattern is valid, but not in RE2 syntax.

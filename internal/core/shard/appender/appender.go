@@ -100,10 +100,7 @@ func (a *Appender) Submit(req *core.Append) {
 	o, wait := origin{to: req.To, token: req.Token}, cmp.Or(req.WaitMax, Timeout)
 	m := &core.Enter{Stream: req.Stream, Ack: req.Ack, Flush: req.NeedsFlush(), IfEpoch: req.IfEpoch, Batch: req.Batch,
 		After: -1, Txn: req.Txn, Copied: req.Copied}
-	if m.Copied != nil && a.Meta.Version < core.LinksVersion {
-		a.refuse(o, core.NeedsVersion("append", core.LinksVersion))
-		return
-	} else if m.Copied != nil {
+	if m.Copied != nil {
 		record.DetachSession(m.Batch)
 	}
 	if r := a.replicas.Get(m.Stream); r != nil && len(r.parked) > 0 {
@@ -413,9 +410,6 @@ const trackOp = "access tracking"
 // Track reads or updates the named producers and stored offsets of a stream, wherever it is led.
 func (a *Appender) Track(req *core.TrackRequest, done func(core.Tracking, error)) {
 	err := req.Validate()
-	if a.Meta.Version < core.TrackingVersion {
-		err = core.NeedsVersion(trackOp, core.TrackingVersion)
-	}
 	if err != nil {
 		done(core.Tracking{}, err)
 		return

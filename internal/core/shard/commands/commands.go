@@ -27,27 +27,10 @@ type Executor struct {
 }
 
 func (x *Executor) check(changes []core.Change) error {
-	switch v := x.Meta.Catalog.Version(); {
-	case v < 2 && catalog.Renames(changes):
-		return core.NeedsVersion("rename stream", 2)
-	case v < core.ZonesVersion && catalog.SetsMinZones(changes):
-		return core.NeedsVersion("set minimum zones", core.ZonesVersion)
-	case v < core.LinksVersion && catalog.UsesLinks(changes):
-		return core.NeedsVersion("link clusters", core.LinksVersion)
-	case v < core.ConditionsVersion && catalog.HasConditions(changes):
-		return core.NeedsVersion("check a condition", core.ConditionsVersion)
-	case v < core.QueueTrackingVersion && catalog.SetsQueueOptions(changes):
-		return core.NeedsVersion("set queue options", core.QueueTrackingVersion)
-	case v < core.SafeDefaultsVersion && catalog.SetsSafeQueueOptions(changes):
+	if x.Meta.Version < core.SafeDefaultsVersion && catalog.SetsSafeQueueOptions(changes) {
 		return core.NeedsVersion("set queue options", core.SafeDefaultsVersion)
 	}
-	if err := core.CheckTiering(changes, x.Meta.Catalog.Version()); err != nil {
-		return err
-	}
-	if err := x.checkModeChanges(changes); err != nil {
-		return err
-	}
-	if err := x.Meta.Catalog.CheckInitialVoters(changes); err != nil {
+	if err := core.CheckTiering(changes); err != nil {
 		return err
 	}
 	return x.Meta.Catalog.Strands(changes, x.Peers.Usable)
@@ -83,7 +66,7 @@ func (x *Executor) apply(changes []core.Change, retries int, done func(core.Revi
 func (x *Executor) proposeChanges(changes []core.Change, done func([]byte, error)) {
 	command := catalog.Put(x.Self, changes)
 	for i := range changes {
-		if changes[i].IfUnused && x.Meta.Version >= core.IfUnusedVersion {
+		if changes[i].IfUnused {
 			x.ProposeIfUnused(&core.Propose{Command: command, IfUnused: changes[i].IfID}, done)
 			return
 		}
@@ -128,7 +111,7 @@ func (x *Executor) Move(name string, to []core.NodeID, done func(error)) {
 		done(err)
 		return
 	}
-	x.propose("move", 0, catalog.Move(name, to), func(err error) { x.propagate(err == nil, err, done) })
+	x.propose("move", catalog.Move(name, to), func(err error) { x.propagate(err == nil, err, done) })
 }
 
 // Operate executes an operator's command. Package modechange handles elections in Raft groups instead.
@@ -137,13 +120,13 @@ func (x *Executor) Operate(o *core.Operation, done func(error)) {
 	case o.Raise != nil:
 		x.raise(*o.Raise, done)
 	case o.Elect != nil:
-		x.propose("elect", 1, catalog.Decide(o.Elect.Stream, x.Meta.DiskOf(o.Elect.Node)), done)
+		x.propose("elect", catalog.Decide(o.Elect.Stream, x.Meta.DiskOf(o.Elect.Node)), done)
 	case o.FailureTimeoutMs != 0:
-		x.propose("set failure timeout", catalog.TimeoutVersion, catalog.SetTimeout(o.FailureTimeoutMs), done)
+		x.propose("set failure timeout", catalog.SetTimeout(o.FailureTimeoutMs), done)
 	case o.RepairAfterMs != nil:
-		x.propose("set repair delay", core.RepairVersion, catalog.SetRepairDelay(*o.RepairAfterMs), done)
+		x.propose("set repair delay", catalog.SetRepairDelay(*o.RepairAfterMs), done)
 	case o.Drain != nil:
-		x.propose("drain node", 2, catalog.Drain(*o.Drain), done)
+		x.propose("drain node", catalog.Drain(*o.Drain), done)
 	case o.Remove != nil:
 		r, n := *o.Remove, x.Meta.Node(o.Remove.Node)
 		if !n.Draining && x.Lease.SupportsForLong(r.Node) {
@@ -154,15 +137,11 @@ func (x *Executor) Operate(o *core.Operation, done func(error)) {
 		if n.Alive {
 			r.Run = n.Peer
 		}
-		x.propose("remove node", 2, catalog.Remove(r), done)
+		x.propose("remove node", catalog.Remove(r), done)
 	}
 }
 
-func (x *Executor) propose(op string, version int, command []byte, done func(error)) {
-	if x.Meta.Catalog.Version() < version {
-		done(core.NeedsVersion(op, version))
-		return
-	}
+func (x *Executor) propose(op string, command []byte, done func(error)) {
 	x.Proposer.Propose(command, metadata.Outcome(op, done))
 }
 
@@ -179,7 +158,7 @@ func (x *Executor) raise(r core.Raise, done func(error)) {
 		case r.To > x.Meta.Catalog.Version() && len(against) > 0:
 			done(core.Fail(op, core.Unavailable, "not all nodes are ready for cluster version %d: %s", r.To, catalog.Stand(against)))
 		default:
-			x.propose(op, 1, catalog.Raise(r), done)
+			x.propose(op, catalog.Raise(r), done)
 		}
 	})
 }

@@ -150,12 +150,6 @@ func (m *Manager) Settle(settles []core.Settle) {
 		}
 		g, valid := m.group(s.Stream), core.Settle{Stream: s.Stream, Consumer: s.Consumer}
 		for _, v := range s.Verdicts {
-			if v.Outcome == core.Unsent && m.Meta.Version < core.ReservationsVersion {
-				v.Outcome = core.Release
-			}
-			if m.Meta.Version < core.QueueTrackingVersion {
-				v = untracked(v)
-			}
 			valid.Verdicts = c.unacked.Release(valid.Verdicts, v)
 		}
 		if len(valid.Verdicts) > 0 {
@@ -166,17 +160,6 @@ func (m *Manager) Settle(settles []core.Settle) {
 		}
 		g.route.Touch()
 	}
-}
-
-// untracked returns the verdict that has the effect of v for nodes that do not know core.QueueTrackingVersion.
-func untracked(v core.Verdict) core.Verdict {
-	switch v.Modify = nil; v.Outcome {
-	case core.Requeue:
-		v.Outcome = core.Release
-	case core.RejectFailed:
-		v.Outcome = core.Reject
-	}
-	return v
 }
 
 func (m *Manager) settled(w waiter, err *core.Error) {

@@ -99,7 +99,7 @@ func (d *Dispatcher) deleteUnused(r *Replica) {
 // MayLeaveRemnant reports whether the deletion of a stream can keep its dead letters in a core.Remnant. A read-only
 // cluster can delete temporary queues, but cannot rename them.
 func (d *Dispatcher) MayLeaveRemnant(def *core.Stream) bool {
-	if def.Queue == nil || len(def.Queue.ForwardTo) == 0 || def.IsRemnant() || d.Meta.Version < core.RemnantVersion {
+	if def.Queue == nil || len(def.Queue.ForwardTo) == 0 || def.IsRemnant() {
 		return false
 	}
 	return !d.Meta.Catalog.ReadOnly()

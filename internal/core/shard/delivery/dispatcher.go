@@ -117,8 +117,7 @@ func (d *Dispatcher) Start(r *Replica) {
 func (d *Dispatcher) start(r *Replica, from core.Offset, leaderDied bool) {
 	t := &term{replica: r.Replica, awaited: map[core.NodeID]bool{}, forwards: forwardShare{window: &d.forwards}}
 	r.term, t.source = t, d.cfg.Loader.Open(r.Replica, t, d.ReadMemory)
-	r.Queue.Succeeds(&queue.Succession{Self: d.Self.Node, From: from, Ahead: d.Peers.ClockAhead, LeaderDied: leaderDied,
-		RecordsOrphans: d.Meta.Version >= core.OrphanedQueueVersion})
+	r.Queue.Succeeds(&queue.Succession{Self: d.Self.Node, From: from, Ahead: d.Peers.ClockAhead, LeaderDied: leaderDied})
 	r.Queue.Lead(d.Loop.Now)
 	r.Queue.SetLookahead(d.lookahead(r))
 	for _, x := range r.repeated {

@@ -13,9 +13,9 @@ import (
 	"trine/internal/core/shard/outbox"
 	"trine/internal/core/shard/peers"
 	"trine/internal/core/shard/records"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/rpc"
 	"trine/internal/core/shard/shardtest"
-	"trine/internal/core/shard/step"
 )
 
 var (
@@ -384,7 +384,7 @@ func TestExpiredMessageIsForwarded(t *testing.T) {
 	equal(t, "dead letters", len(forwards), 1)
 	equal(t, "body", string(forwards[0].Record.Value), "a")
 	equal(t, "routed with current metadata", forwards[0].Sure, true)
-	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID})
+	f.d.Forwarded(&request.ForwardDone{Stream: f.r.ID})
 	f.expect("stored")
 	equal(t, "dead letters after the first was stored", len(f.Take().Forwards), 0)
 }

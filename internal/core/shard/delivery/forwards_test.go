@@ -5,8 +5,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard/delivery"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
-	"trine/internal/core/shard/step"
 )
 
 // expiringQueues returns queues of one shard, with two expired messages of the given size each. The function runs them,
@@ -43,7 +43,7 @@ func expiringQueues(t *testing.T, sizes ...int) (*fixture, []*shardtest.Replica,
 func TestQueuesTakeTurnsAtForwardingLargeMessages(t *testing.T) {
 	f, queues, run := expiringQueues(t, 2<<20, 2<<20, 2<<20, 10)
 	equal(t, "at first", run(), []int{1, 1, 0, 1})
-	f.d.Forwarded(&step.ForwardDone{Stream: queues[0].ID})
+	f.d.Forwarded(&request.ForwardDone{Stream: queues[0].ID})
 	equal(t, "after a result", run(), []int{0, 0, 1, 0})
 	f.table.Get(queues[1].ID).StepDown()
 	queues[1].Ready = false
@@ -81,8 +81,8 @@ func TestReplacedQueueIgnoresAFailureFromAnEarlierEpoch(t *testing.T) {
 	equal(t, "attempts", len(f.Take().Forwards), 1)
 
 	failure := core.Fail("forward", core.Unavailable, "not rejoined")
-	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID, Epoch: f.r.Def.Epoch - 1, Err: failure})
+	f.d.Forwarded(&request.ForwardDone{Stream: f.r.ID, Epoch: f.r.Def.Epoch - 1, Err: failure})
 	equal(t, "attempting after an earlier attempt has failed", f.r.Queue.Attempting(0), true)
-	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID, Epoch: f.r.Def.Epoch, Err: failure})
+	f.d.Forwarded(&request.ForwardDone{Stream: f.r.ID, Epoch: f.r.Def.Epoch, Err: failure})
 	equal(t, "attempting after the current one has failed", f.r.Queue.Attempting(0), false)
 }

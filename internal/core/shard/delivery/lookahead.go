@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"trine/internal/core"
 	"trine/internal/core/queue"
 	"trine/internal/core/shard/local"
 )
@@ -10,8 +9,6 @@ import (
 // can still commit that, so that the next one marks no backlog as redelivered.
 func (d *Dispatcher) lookahead(r *Replica) queue.Lookahead {
 	switch {
-	case d.Meta.Version < core.ReservationsVersion:
-		return queue.LookaheadCeiling
 	case d.cfg.Stopping(), r.Log.Status().Retiring, d.Meta.LosesQuorum(r.Def):
 		return queue.LookaheadMinimal
 	}

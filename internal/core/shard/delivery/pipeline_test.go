@@ -8,8 +8,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/queue"
 	"trine/internal/core/record"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
-	"trine/internal/core/shard/step"
 )
 
 // sent lets the queue decide, and returns the node, the deliveries and the activations of each message.
@@ -83,11 +83,11 @@ func TestResultOfADeadLetterMarksOnlyAReadyLeader(t *testing.T) {
 	equal(t, "routed with metadata that the node lacks", turn.Forwards[0].Sure, false)
 	equal(t, "warnings", len(turn.Log), 0)
 	f.Marked()
-	f.d.Forwarded(&step.ForwardDone{Stream: 99})
-	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID})
+	f.d.Forwarded(&request.ForwardDone{Stream: 99})
+	f.d.Forwarded(&request.ForwardDone{Stream: f.r.ID})
 	equal(t, "marked by the result", f.Marked(), true)
 	f.r.Ready = false
-	f.d.Forwarded(&step.ForwardDone{Stream: f.r.ID})
+	f.d.Forwarded(&request.ForwardDone{Stream: f.r.ID})
 	f.d.Release(2, (*queue.Queue).DetachNode)
 	equal(t, "marked before it is ready", f.Marked(), false)
 }

@@ -7,8 +7,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/queue"
 	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/rpc"
-	"trine/internal/core/shard/step"
 )
 
 // leader returns a queue whose ready leader is on this node.
@@ -149,12 +149,12 @@ func (r *Replica) answerSettles() {
 }
 
 // Forwarded records the result of storing a dead letter in its target.
-func (d *Dispatcher) Forwarded(f *step.ForwardDone) {
+func (d *Dispatcher) Forwarded(f *request.ForwardDone) {
 	if r := d.cfg.Replicas.Get(f.Stream); r != nil && r.Ready && r.Queue != nil {
 		if f.Err != nil && r.Def.IsReplaced() && f.Epoch < r.Def.Epoch {
 			return // the attempt preceded the node's return; failing the current one would send the message twice
 		}
-		r.Queue.Forwarded(f.Offset, f.Err, d.Meta.Version)
+		r.Queue.Forwarded(f.Offset, f.Err)
 		r.term.forwarded()
 		r.Mark()
 	}
@@ -262,14 +262,6 @@ const adoptOp = "adopt queue state"
 
 // Adopt applies another cluster's state to a following queue, wherever it is led.
 func (d *Dispatcher) Adopt(a *core.Adoption, done func(error)) {
-	if d.Meta.Version < core.LinksVersion {
-		done(core.NeedsVersion(adoptOp, core.LinksVersion))
-		return
-	}
-	if a.Restore && d.Meta.Version < core.ForwardProgressVersion {
-		done(core.NeedsVersion(adoptOp, core.ForwardProgressVersion))
-		return
-	}
 	call := &rpc.LeaderCall{Op: adoptOp, Stream: a.Stream, Body: a, Until: d.Loop.Now.Mono + rpc.Timeout,
 		Done: func(r *core.Response) { done(r.Err.OrNil()) }}
 	call.Local = func() bool {
@@ -306,9 +298,6 @@ func (d *Dispatcher) proposeAdoption(r *Replica, a *core.Adoption) *core.Error {
 	if err := queue.CheckState(&state, r.Next); err != nil {
 		err.Name = r.Name()
 		return err
-	}
-	if d.Meta.Version < core.ForwardProgressVersion {
-		state.Progress = nil
 	}
 	if entries := r.Queue.Adopt(&state); len(entries) > 0 {
 		return core.AsError(adoptOp, r.ProposeForRole(entries))

@@ -5,9 +5,6 @@ import (
 	"trine/internal/core/shard/readmem"
 )
 
-// exactCreditVersion is the cluster version from which every node returns the byte credit for all large deliveries.
-const exactCreditVersion = 15
-
 // window is the memory of the messages on their way to one consumer. It is reserved before a message is loaded or sent,
 // and released when the consumer returns its byte credit. The leader thus also protects the consumer's node.
 // The first readmem.ShortBytes need no reservation.
@@ -38,8 +35,7 @@ func (d *Dispatcher) openWindow(t *term, m *core.AttachAsk, node core.NodeID) {
 	if t.windows == nil {
 		t.windows = map[core.Consumer]*window{}
 	}
-	w := &window{peer: pool.Peer, memory: d.ReadMemory.Open(pool), aside: m.Aside,
-		untracked: pool.Peer != 0 && m.Aside && d.Meta.Version < exactCreditVersion}
+	w := &window{peer: pool.Peer, memory: d.ReadMemory.Open(pool), aside: m.Aside}
 	t.windows[who] = w
 	if !m.Aside {
 		w.dispatcher = d

@@ -127,7 +127,7 @@ func (m *Manager) Reconnected(d core.DiskID) {
 
 // PeerMayBeDormant reports whether a peer that has restarted can have dormant replicas that accept Log.RepeatQuiet.
 func (m *Manager) PeerMayBeDormant() bool {
-	return m.Meta.StreamCount() > searchesMax && m.Meta.Version >= core.CompactStateVersion
+	return m.Meta.StreamCount() > searchesMax
 }
 
 // PreVoted lets this node campaign sooner if a candidate lacks entries that it has.

@@ -110,15 +110,11 @@ func (u *Updater) Flush() {
 func needsResult(c catalog.InSyncChange) bool { return c.Add && c.Process != 0 }
 
 func (u *Updater) propose(changes []catalog.InSyncChange) {
-	command := catalog.UpdateInSync
-	if u.Meta.Catalog.Version() < core.EligibleVersion {
-		command = catalog.InSync
-	}
 	propose := u.Proposer.Propose
 	if slices.ContainsFunc(changes, needsResult) {
 		propose = u.Proposer.ProposeUntilApplied
 	}
-	propose(command(changes), func(b []byte, err error) {
+	propose(catalog.UpdateInSync(changes), func(b []byte, err error) {
 		result, invalid := catalog.DecodeResult(b)
 		slices.Sort(result.IDs)
 		for _, c := range changes {

@@ -45,7 +45,7 @@ type Reporter struct {
 
 // Collect takes the new evidence of a replica. It must be called for each of its ticks.
 func (p *Reporter) Collect(r *Replica) {
-	if r.Def == nil || r.Witness || p.Meta.Version < core.LossesVersion || !p.Meta.Member {
+	if r.Def == nil || r.Witness || !p.Meta.Member {
 		return
 	}
 	if r.truncated != 0 {
@@ -97,12 +97,8 @@ func (p *Reporter) MetadataChanged(ch *catalog.Changes) {
 	if !p.Meta.Member {
 		return
 	}
-	incidents := ch.Announced
-	if p.Meta.Version < core.LossesVersion {
-		incidents = p.Meta.Catalog.Incidents(ch.Losses)
-	}
-	for i := range incidents {
-		p.log(&incidents[i])
+	for i := range ch.Announced {
+		p.log(&ch.Announced[i])
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 // Config describes this process.
 type Config struct {
 	Registration     catalog.Registration
-	DiskVersion      int // the cluster version that the disk has recorded
 	Initial          int // the version with which the cluster was formed or found; 0: unknown
 	RaiseAfter       core.Time
 	PostponeRaiseKey string // see shard.Options
@@ -27,10 +26,10 @@ type Manager struct {
 	peers  map[core.NodeID]*peerState
 
 	registering, stopping bool
-	legacy                bool // it must register with the command of cluster version 1
+	upgrade               upgrade
 
-	supportedAt                 core.Time // since when all nodes support a newer version, or 0
-	advertised, warned, raising bool
+	supportedAt     core.Time // since when all nodes support a newer version, or 0
+	warned, raising bool
 }
 
 type peerState struct {
@@ -49,22 +48,17 @@ func (m *Manager) Stop() { m.stopping = true }
 
 // Register registers this process unless it is alive in the metadata, and calls done if that succeeds.
 func (m *Manager) Register(done func()) {
-	if m.registering || m.stopping || m.Meta.Alive(m.Self) || !m.Meta.Replica.Leads && m.leader() == 0 ||
+	if m.registering || m.stopping || m.Meta.Alive(m.Self) || !m.hasLeader() || m.awaitsUpgrade() ||
 		m.Meta.Fenced(m.Self) && m.Peers.Own().Isolated { // the others would fence it again
 		return
 	}
-	r, command := m.cfg.Registration, catalog.RegisterRun
-	legacy := !r.Witness && m.Meta.Catalog.Version() < 2 && (m.legacy || max(m.cfg.Initial, m.cfg.DiskVersion) < 2)
-	if m.registering = true; legacy {
-		command = catalog.Register
-	}
-	m.Proposer.Propose(command(m.Self, r), metadata.Outcome("register", func(err error) {
+	m.registering = true
+	m.Proposer.Propose(catalog.RegisterRun(m.Self, m.cfg.Registration), metadata.Outcome("register", func(err error) {
 		m.registering = false
 		switch k := core.KindOf(err); {
 		case k == core.OK:
 			done()
-		case k == core.Invalid && !legacy && !r.Witness:
-			m.legacy = true // the disk has recorded a version that was not committed
+		case k == core.Invalid && m.Meta.Outdated(): // it has overtaken the first raise of a new cluster
 		case k == core.Unknown || k == core.Unavailable || k == core.NoLeader:
 			m.Loop.Warn("registration with the cluster is delayed; retrying", "err", err)
 		default:
@@ -72,6 +66,8 @@ func (m *Manager) Register(done func()) {
 		}
 	}))
 }
+
+func (m *Manager) hasLeader() bool { return m.Meta.Replica.Leads || m.leader() != 0 }
 
 // SetDiskRuns records that the disk has begun another run, so that the cluster can recognize older copies of it.
 func (m *Manager) SetDiskRuns(runs core.DiskRuns) {
@@ -102,11 +98,11 @@ func (m *Manager) state(p *peers.Peer) *peerState {
 // Fence proposes to fence a peer if it has failed and this node leads the metadata. A process that has been connected,
 // and that is only silent, may still have clients, so it is suspended.
 func (m *Manager) Fence(p *peers.Peer) {
-	if !p.Failed() || !m.Meta.Replica.Leads || !m.Meta.Alive(p.ID) || m.state(p).fencing {
+	if !p.Failed() || !m.Meta.Replica.Leads || m.Meta.Outdated() || !m.Meta.Alive(p.ID) || m.state(p).fencing {
 		return
 	}
 	state, command := m.state(p), catalog.Suspend
-	if m.Meta.Version < core.SuspendVersion || p.Gone() || p.FirstSeen == 0 {
+	if p.Gone() || p.FirstSeen == 0 {
 		command = catalog.Fence
 	}
 	state.fencing = true
@@ -131,32 +127,24 @@ func (m *Manager) CheckSuspension(p *peers.Peer) {
 	}
 }
 
-func (m *Manager) raiseTo(version int) core.Raise {
-	return core.Raise{To: version, New: m.cfg.Initial >= core.RepairVersion}
-}
-
 // RaiseNewCluster must be called when this node becomes the metadata leader. It raises a new cluster to the version of
 // its first nodes, before any of them registers.
 func (m *Manager) RaiseNewCluster() {
-	r := m.raiseTo(min(m.cfg.Initial, m.cfg.Registration.Newest))
+	r := core.Raise{To: min(m.cfg.Initial, m.cfg.Registration.Newest), New: true}
 	if r.To > m.Meta.Catalog.Version() && len(m.Meta.Catalog.Against(r)) == 0 {
 		m.Proposer.Propose(catalog.Raise(r), func([]byte, error) {})
 	}
 }
 
-// CheckVersion advertises the version that this process supports, and raises the cluster version when that is due.
+// CheckVersion raises the cluster version when that is due.
 func (m *Manager) CheckVersion() {
+	if m.awaitsUpgrade() {
+		m.proposeUpgrade()
+	}
 	if !m.Meta.Member {
 		return
 	}
-	r, now, delay := m.raiseTo(m.cfg.Registration.Newest), m.Loop.Now.Mono, m.cfg.RaiseAfter
-	if !m.advertised {
-		m.advertised = true
-		if n := m.Meta.Node(m.Self.Node); n.Peer == m.Self && n.Newest < r.To {
-			c := catalog.Supporting(m.Self, r.To, m.cfg.Registration.Release)
-			m.Proposer.Propose(catalog.Put(m.Self, []core.Change{c}), func(_ []byte, err error) { m.advertised = err == nil })
-		}
-	}
+	r, now := core.Raise{To: m.cfg.Registration.Newest}, m.Loop.Now.Mono
 	if m.Meta.Version >= r.To {
 		return
 	}
@@ -164,15 +152,12 @@ func (m *Manager) CheckVersion() {
 		m.supportedAt, m.warned = 0, false
 		return
 	}
-	if m.cfg.Initial >= r.To {
-		delay = 0 // some of the first nodes had not registered yet
-	}
 	if m.supportedAt == 0 {
 		m.supportedAt = now
 		m.Loop.Info("all nodes support a newer cluster version; rollback remains possible until the version is raised "+
-			"automatically or with `trine cluster raise`", "to", r.To, "hours", delay/core.Hour)
+			"automatically or with `trine cluster raise`", "to", r.To, "hours", m.cfg.RaiseAfter/core.Hour)
 	}
-	left := m.supportedAt + delay - now
+	left := m.supportedAt + m.cfg.RaiseAfter - now
 	if left <= core.Hour && !m.warned {
 		m.warned = true
 		m.Loop.Warn("cluster version will be raised soon; rollback will no longer be possible", "to", r.To, "minutes", left/core.Minute)

@@ -1,7 +1,6 @@
 package membership_test
 
 import (
-	"bytes"
 	"fmt"
 	"testing"
 
@@ -20,13 +19,18 @@ func newManager(n *shardtest.Node, initial int) *membership.Manager {
 	return new(membership.New(n.Env, cfg, func() core.NodeID { return n.Peers.NodeOf(n.Metadata.Log.State.Leader) }))
 }
 
-// firstVersion returns a node whose cluster has version 1, and that has not advertised what it supports.
-func firstVersion(t *testing.T, registered bool) *shardtest.Node {
-	n := shardtest.NewNode(t, 1)
-	n.Meta.Catalog, n.Meta.Version = catalog.New(1, n.Meta.Catalog.Voters()), 1
-	if n.Meta.Catalog.Knows(core.ClusterVersion); registered {
-		n.Apply(catalog.Register(n.Self, catalog.Registration{}))
-	}
+// atVersion returns a node without a registration, whose cluster has a version.
+func atVersion(t *testing.T, size, version int) *shardtest.Node {
+	n := shardtest.NewNode(t, size)
+	n.Meta.Catalog, n.Meta.Version = catalog.New(1, n.Meta.Catalog.Voters()), version
+	n.Apply(catalog.Raise(core.Raise{To: version}))
+	return n
+}
+
+// upgraded returns a member of a cluster that still has the version of the previous release.
+func upgraded(t *testing.T) *shardtest.Node {
+	n := atVersion(t, 1, core.OldestVersion)
+	n.Apply(catalog.RegisterRun(n.Self, catalog.Registration{Newest: core.ClusterVersion}))
 	return n
 }
 
@@ -56,17 +60,17 @@ func TestFencedNodeRegistersAgainOnceItHasContact(t *testing.T) {
 }
 
 func TestFailedRegistrationIsRetriedOrStopsTheNode(t *testing.T) {
-	for kind, want := range map[core.Kind]string{core.Unknown: "false false false", core.Unavailable: "false false false", core.NoLeader: "false false false",
-		core.Invalid: "false false true", core.Conflict: "true true false", core.Denied: "true false false"} {
-		n := firstVersion(t, false)
+	type outcome struct{ warned, stopped, forgot bool }
+	for kind, want := range map[core.Kind]outcome{core.Unknown: {warned: true}, core.Unavailable: {warned: true}, core.NoLeader: {warned: true},
+		core.Invalid: {}, core.Conflict: {stopped: true, forgot: true}, core.Denied: {stopped: true}} {
+		n := atVersion(t, 1, 1)
 		n.Metadata.Elect()
-		m := newManager(n, 2)
+		m := newManager(n, core.ClusterVersion)
 		m.Register(nil)
 		n.Commit(&core.Error{Kind: kind})
-		equal(t, fmt.Sprint(kind, ": warned"), len(n.Loop.Out.Log) == 1, want == "false false false")
+		equal(t, kind.String(), outcome{len(n.Loop.Out.Log) == 1, n.Loop.Out.Stop != nil, n.Loop.Out.Forgot}, want)
 		m.Register(nil)
-		legacy := bytes.Equal(n.Commands[0].Data, catalog.Register(n.Self, catalog.Registration{}))
-		equal(t, fmt.Sprint(kind, ": stopped, forgot, legacy command"), fmt.Sprint(n.Loop.Out.Stop != nil, n.Loop.Out.Forgot, legacy), want)
+		equal(t, "commands of the next attempt", len(n.Commands), 1)
 	}
 }
 
@@ -99,11 +103,9 @@ func TestLeaderSuspendsOnlyASilentProcessThatWasConnected(t *testing.T) {
 		"":                func(*shardtest.Node, *peers.Peer) {},
 		"exited":          func(n *shardtest.Node, p *peers.Peer) { p.Exited() },
 		"never connected": func(n *shardtest.Node, p *peers.Peer) { p.FirstSeen = 0 },
-		"old cluster":     func(n *shardtest.Node, _ *peers.Peer) { n.Meta.Version = core.SuspendVersion - 1 },
 	} {
 		n := shardtest.NewNode(t, 3)
 		m, p := newManager(n, 0), silence(n)
-		n.Meta.Version = core.SuspendVersion
 		change(n, p)
 		m.Fence(p)
 		equal(t, "commands of a follower", len(n.Commands), 0)
@@ -144,7 +146,7 @@ func TestSuspensionEndsWithTheProcessOrAfterItsLimit(t *testing.T) {
 }
 
 func TestVersionIsRaisedAfterAllNodesHaveSupportedItForTheDelay(t *testing.T) {
-	n := firstVersion(t, true)
+	n := upgraded(t)
 	m := newManager(n, 1)
 	check := func(after core.Time, err error, want string) {
 		t.Helper()
@@ -153,8 +155,6 @@ func TestVersionIsRaisedAfterAllNodesHaveSupportedItForTheDelay(t *testing.T) {
 		m.CheckVersion()
 		equal(t, "commands and log entries", fmt.Sprint(n.Commit(err), len(n.Logged())), want)
 	}
-	check(0, &core.Error{Kind: core.Unknown}, "1 0")
-	check(0, nil, "1 0") // advertised
 	check(0, nil, "0 1")
 	check(2*core.Hour-1, nil, "0 0")
 	check(1, nil, "0 1")
@@ -168,7 +168,7 @@ func TestVersionIsRaisedAfterAllNodesHaveSupportedItForTheDelay(t *testing.T) {
 }
 
 func TestDocumentPostponesTheAutomaticRaise(t *testing.T) {
-	n := firstVersion(t, true)
+	n := upgraded(t)
 	m := newManager(n, 1)
 	n.Metadata.Elect()
 	versionAfterADay := func(document []byte) int {
@@ -180,12 +180,12 @@ func TestDocumentPostponesTheAutomaticRaise(t *testing.T) {
 		}
 		return n.Meta.Catalog.Version()
 	}
-	equal(t, "version with the document", versionAfterADay([]byte("{}")), 1)
+	equal(t, "version with the document", versionAfterADay([]byte("{}")), core.OldestVersion)
 	equal(t, "version without it", versionAfterADay(nil), core.ClusterVersion)
 }
 
 func TestNewClusterIsRaisedAtOnce(t *testing.T) {
-	n := firstVersion(t, false)
+	n := atVersion(t, 1, 1)
 	m := newManager(n, core.ClusterVersion+1)
 	for _, want := range []int{1, 0} {
 		m.RaiseNewCluster()
@@ -210,36 +210,8 @@ func TestOnlyAMemberRecordsTheRunOfItsDisk(t *testing.T) {
 	equal(t, "error for the disk's own run", n.Loop.Out.Stop, nil)
 }
 
-func TestRegistrationUsesTheCommandOfTheClustersVersion(t *testing.T) {
-	for _, version := range []int{1, 2} {
-		n := firstVersion(t, false)
-		n.Apply(catalog.Raise(core.Raise{To: version}))
-		n.Metadata.Elect()
-		newManager(n, 0).Register(nil)
-		equal(t, "legacy command", bytes.Equal(n.Commands[0].Data, catalog.Register(n.Self, catalog.Registration{})), version == 1)
-	}
-}
-
-func TestOnlyANewClusterGetsTheDefaultsOfOne(t *testing.T) {
-	for _, initial := range []int{core.RepairVersion - 1, core.RepairVersion} {
-		n := firstVersion(t, false)
-		newManager(n, initial).RaiseNewCluster()
-		equal(t, "command", n.Commands[0].Data, catalog.Raise(core.Raise{To: initial, New: initial == core.RepairVersion}))
-	}
-}
-
-func TestFirstNodesRaiseTheVersionWithoutADelay(t *testing.T) {
-	for initial, want := range map[int]string{1: "0 3", core.ClusterVersion: "1 0"} {
-		n := firstVersion(t, true)
-		n.Apply(catalog.Put(n.Self, []core.Change{catalog.Supporting(n.Self, core.ClusterVersion, "")}))
-		n.Metadata.Elect()
-		newManager(n, initial).CheckVersion()
-		equal(t, "commands, and logged hours", fmt.Sprint(len(n.Commands), n.Take().Log[0].Args[3]), want)
-	}
-}
-
 func TestRollbackOfANodeRestartsTheDelayOfTheVersion(t *testing.T) {
-	n := firstVersion(t, true)
+	n := upgraded(t)
 	m := newManager(n, 1)
 	for range 2 {
 		n.Apply(catalog.Put(n.Self, []core.Change{catalog.Supporting(n.Self, core.ClusterVersion, "")}))
@@ -248,7 +220,52 @@ func TestRollbackOfANodeRestartsTheDelayOfTheVersion(t *testing.T) {
 		m.CheckVersion()
 		log := n.Take().Log
 		equal(t, "log entries, and minutes left", []any{len(log), log[len(log)-1].Args[3]}, "[2 60]")
-		n.Apply(catalog.Put(n.Self, []core.Change{catalog.Supporting(n.Self, 1, "")}))
+		n.Apply(catalog.Put(n.Self, []core.Change{catalog.Supporting(n.Self, core.OldestVersion, "")}))
 		m.CheckVersion()
+	}
+}
+
+// outdated returns node 1 of a cluster of two, which an earlier release has left behind.
+func outdated(t *testing.T) *shardtest.Node {
+	n := atVersion(t, 2, 9)
+	for id := range core.NodeID(2) {
+		earlier := shardtest.Process(id + 1)
+		earlier.Incarnation += 100
+		n.Apply(catalog.RegisterRun(earlier, catalog.Registration{Newest: 9}))
+	}
+	n.Meta.SetMember(false)
+	n.Metadata.Elect()
+	return n
+}
+
+func TestOutdatedClusterIsRaisedBeforeAnyRegistration(t *testing.T) {
+	for _, connected := range []bool{true, false} {
+		n := outdated(t)
+		m := newManager(n, 9)
+		if !connected {
+			n.Peers.Disconnect(n.Peers.Get(2))
+			m.CheckVersion()
+			equal(t, "commands while a node may run the earlier release", len(n.Commands), 0)
+			n.Advance(3 * core.Second)
+		}
+		m.Register(nil)
+		equal(t, "registrations before the raise", len(n.Commands), 0)
+		m.CheckVersion()
+		for n.Commit(nil) > 0 {
+		}
+		equal(t, "version", n.Meta.Catalog.Version(), core.OldestVersion)
+		equal(t, "repair delay", n.Meta.Catalog.RepairDelay(), 0)
+		m.Register(nil)
+		equal(t, "registrations after the raise", len(n.Commands), 1)
+	}
+}
+
+func TestNodeWithOutdatedMetadataRegistersOnceAPeerReportsTheRaise(t *testing.T) {
+	n := outdated(t)
+	m := newManager(n, 9)
+	for version, want := range []int{core.OldestVersion: 1} {
+		m.ObserveVersion(version)
+		m.Register(nil)
+		equal(t, fmt.Sprint("registrations at version ", version), len(n.Commands), want)
 	}
 }

@@ -114,6 +114,10 @@ func (s *Store) CheckLeader(st *replica.Status) bool {
 	return changed
 }
 
+// Outdated reports whether the applied metadata is below core.OldestVersion. A node then runs only the metadata group.
+// Every cluster begins at version 1, so this also holds for a new node until it has applied the first entries.
+func (s *Store) Outdated() bool { return s.Catalog.Version() < core.OldestVersion }
+
 // PublishVersion publishes a new cluster version. It stops the node if that is above the supported one.
 func (s *Store) PublishVersion(supported int) {
 	v, out := s.Catalog.Version(), s.loop.Out

@@ -231,7 +231,7 @@ func (m *Manager) Force(e *core.Elect, done func(error)) {
 
 func (m *Manager) put(changes []core.Change, done func(error)) {
 	for i := range changes {
-		changes[i].Copied = m.Meta.Version >= core.LinksVersion // elections also work while the metadata is read-only
+		changes[i].Copied = true // elections also work while the metadata is read-only
 	}
 	m.Proposer.Propose(catalog.Put(m.Self, changes), metadata.Outcome("elect", done))
 }

@@ -149,7 +149,7 @@ func (o *Outbox) start(a *core.Append) {
 
 func (o *Outbox) check(a *core.Append, def *core.Stream) (err *core.Error) {
 	if size := len(a.Batch) + recordBytes(a); size > batchBytesMax {
-		err = core.CheckEntrySize("append", size, o.Meta.Version)
+		err = core.CheckEntrySize("append", size)
 		if err == nil && a.Batch == nil && size > core.UnpackedBytesMax {
 			err = core.Fail("append", core.TooLarge, "%d bytes of records exceed the limit of %d", size, core.UnpackedBytesMax)
 		}
@@ -166,8 +166,6 @@ func (o *Outbox) check(a *core.Append, def *core.Stream) (err *core.Error) {
 	case def.IsRemnant():
 		err = removedError(def.Name, def)
 	case a.Named == nil:
-	case o.Meta.Version < core.TrackingVersion:
-		err = core.NeedsVersion("append", core.TrackingVersion)
 	case len(a.Records) == 0:
 		err = core.Fail("append", core.Invalid, "the batch of producer %q has no records", a.Named.Producer)
 	default:

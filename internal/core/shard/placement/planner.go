@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/planner"
 	"trine/internal/core/shard/env"
 	"trine/internal/core/shard/local"
 	"trine/internal/core/shard/rpc"
@@ -54,7 +55,7 @@ type Planner struct {
 // term is the state that is reset whenever this node may not plan.
 type term struct {
 	planning                                      bool
-	census                                        *catalog.Census // in progress, or nil
+	census                                        *planner.Census // in progress, or nil
 	planAt, plannedAt, nodesChangedAt, reviewedAt core.Time
 	absent                                        map[core.NodeID]core.Time
 	moving                                        map[core.StreamID]core.Time // when each move was first seen
@@ -111,8 +112,8 @@ func (p *Planner) Tick() {
 
 // planIsDue reports whether to plan now. Requested replicas do not wait for the idle interval, unless space is lacking.
 func (p *Planner) planIsDue(now core.Time) bool {
-	c := p.Meta.Catalog
-	return now >= p.planAt || now >= p.plannedAt+busyInterval && c.ReplicasBlocked().Replicas == 0 && c.WantsReplicas()
+	view := p.Meta.Catalog.View()
+	return now >= p.planAt || now >= p.plannedAt+busyInterval && planner.ReplicasBlocked(view).Replicas == 0 && planner.WantsReplicas(view)
 }
 
 func (p *Planner) plan(usage clusterUsage) {
@@ -129,7 +130,7 @@ func (p *Planner) plan(usage clusterUsage) {
 	if !input.RecentlyReviewed {
 		p.reviewedAt = now
 	}
-	input.Census = p.Meta.Catalog.NewCensus(input)
+	input.Census = planner.NewCensus(p.Meta.Catalog.View(), input)
 	if input.Census == nil {
 		p.propose(input)
 		return
@@ -139,7 +140,7 @@ func (p *Planner) plan(usage clusterUsage) {
 		if p.census != input.Census { // the term has ended
 			return true
 		}
-		done := p.Meta.Catalog.Count(p.census, input, censusBatch)
+		done := p.census.Count(p.Meta.Catalog.View(), input, censusBatch)
 		p.Loop.Spend(censusBatch / 2)
 		if done {
 			input.Now, p.census = p.Loop.Now.Wall, nil
@@ -150,12 +151,12 @@ func (p *Planner) plan(usage clusterUsage) {
 }
 
 // propose makes a plan, and proposes it unless it is empty.
-func (p *Planner) propose(input catalog.Planning) {
+func (p *Planner) propose(input planner.Input) {
 	if !p.mayPlan() || p.mustWait() {
 		p.planning = false
 		return
 	}
-	plan, ok := p.Meta.Catalog.Plan(input)
+	plan, ok := planner.Plan(p.Meta.Catalog.View(), input)
 	if p.planning = ok; !ok {
 		return
 	}
@@ -176,7 +177,7 @@ func (p *Planner) propose(input catalog.Planning) {
 	p.Proposer.Propose(catalog.Arrange(plan), func([]byte, error) { p.planning, p.planAt = false, p.Loop.Now.Mono+busyInterval })
 }
 
-func (p *Planner) logAdmissions(plan *catalog.Arrangement) {
+func (p *Planner) logAdmissions(plan *core.Arrangement) {
 	admitted := 0
 	for _, a := range plan.Admissions {
 		if a.Withdraw {
@@ -188,13 +189,13 @@ func (p *Planner) logAdmissions(plan *catalog.Arrangement) {
 	if admitted > 0 {
 		p.Loop.Info("adding replicas", "streams", admitted)
 	}
-	if o := plan.Waiting; o != nil && o.Replicas > 0 && p.Meta.Catalog.ReplicasBlocked().Replicas == 0 {
+	if o := plan.Waiting; o != nil && o.Replicas > 0 && planner.ReplicasBlocked(p.Meta.Catalog.View()).Replicas == 0 {
 		p.Loop.Warn("new replicas are waiting for disk space", "streams", o.Replicas, "example", o.Example, "node", o.Target, "missing_bytes", o.Bytes)
 	}
 }
 
 // input returns what this node knows in addition to the metadata.
-func (p *Planner) input(usage clusterUsage) catalog.Planning {
+func (p *Planner) input(usage clusterUsage) planner.Input {
 	now, set, absent := p.Loop.Now.Mono, p.Peers, map[core.NodeID]core.Time{}
 	for _, n := range p.Meta.Catalog.Nodes() {
 		if !n.Alive {
@@ -202,7 +203,7 @@ func (p *Planner) input(usage clusterUsage) catalog.Planning {
 		}
 	}
 	p.absent = absent
-	return catalog.Planning{
+	return planner.Input{
 		Living: set.Reachable, Stores: set.CanFlush, Leader: p.Meta.LeaderOf, Most: movesMax, Now: p.Loop.Now.Wall,
 		Even: now-p.nodesChangedAt > p.cfg.BalanceAfter, Usage: usage.nodes, UsageAt: usage.revision, DownFor: p.downFor,
 		Roomy:     func(n core.NodeID) bool { return set.HasSpace(n) && !set.Health(n).Demoted },
@@ -254,7 +255,7 @@ func (p *Planner) logRepair(r *core.Repair) {
 // withUsage calls done once the disk usage of the nodes is recent enough, or at once if no plan needs it. Reports
 // block the event loops, so a large cluster requests them less often.
 func (p *Planner) withUsage(done func(clusterUsage)) {
-	now, needed := p.Loop.Now.Mono, p.Meta.Catalog.NeedsUsage(p.input(clusterUsage{}))
+	now, needed := p.Loop.Now.Mono, planner.NeedsUsage(p.Meta.Catalog.View(), p.input(clusterUsage{}))
 	if !needed {
 		p.usage = clusterUsage{}
 	}
@@ -287,7 +288,7 @@ func (p *Planner) Remaining(id core.NodeID, done func(core.Leaving, error)) {
 		if !usage.complete { // a late answer is no reason to report a replica as stuck
 			usage = clusterUsage{}
 		}
-		l, disks := p.Meta.Catalog.Leaving(id, p.input(usage)), p.Meta.Catalog.DisksOf(id)
+		l, disks := planner.Leaving(p.Meta.Catalog.View(), id, p.input(usage)), p.Meta.Catalog.DisksOf(id)
 		if p.Meta.Node(id).Draining && p.Lease.SupportsForLong(id) {
 			l.Counts++ // the removal would have to wait for that support to end
 		}
@@ -329,12 +330,8 @@ func (p *Planner) ReportLogEnds() {
 		}
 		ends = append(ends, end)
 	}
-	command := catalog.ReportLogs
-	if p.Meta.Catalog.Version() < core.EligibleVersion {
-		command = catalog.Report
-	}
 	if p.reporting = len(ends) > 0; p.reporting {
-		p.Proposer.Propose(command(p.Self, ends), func([]byte, error) {
+		p.Proposer.Propose(catalog.ReportLogs(p.Self, ends), func([]byte, error) {
 			p.reporting = false
 			if slices.Equal(asked, p.Meta.Catalog.Asked(p.Self.Disk)) { // the report had no effect
 				p.Loop.After(core.Second, p.ReportLogEnds)

@@ -33,6 +33,8 @@ type proposal struct {
 	data []byte
 	done func([]byte, error)
 	sent bool
+
+	precedesUpgrade bool // see catalog.PrecedesUpgrade
 }
 
 // New returns a proposer.
@@ -50,8 +52,9 @@ func (p *Proposer) ProposeUntilApplied(command []byte, done func([]byte, error))
 
 func (p *Proposer) submit(command []byte, done func([]byte, error), onTimeout func(seq uint64)) {
 	p.Loop.AssertExclusive()
-	x := &proposal{seq: p.seq + 1, data: stream.Enclose(p.Meta.Session, p.seq+1, command), done: done}
-	if err := core.CheckEntrySize("update cluster metadata", len(x.data), p.Meta.Version); err != nil {
+	x := &proposal{seq: p.seq + 1, data: stream.Enclose(p.Meta.Session, p.seq+1, command), done: done,
+		precedesUpgrade: catalog.PrecedesUpgrade(command)}
+	if err := core.CheckEntrySize("update cluster metadata", len(x.data)); err != nil {
 		done(nil, err)
 		return
 	}
@@ -95,6 +98,9 @@ func (p *Proposer) Resend(all bool) {
 }
 
 func (p *Proposer) send(x *proposal) {
+	if p.Meta.Outdated() && !x.precedesUpgrade {
+		return // Resend tries again
+	}
 	if p.Meta.Replica.Leads {
 		x.sent = p.appendCommand(x.data) == nil
 	} else if to := p.Leader(); to != 0 {

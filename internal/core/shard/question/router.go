@@ -6,6 +6,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/shard/env"
 	"trine/internal/core/shard/local"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/rpc"
 	"trine/internal/core/shard/step"
 )
@@ -38,10 +39,6 @@ func (t *Router) Ask(q *core.Question, done func([]byte, error)) {
 	}
 	answered := rpc.Decode(func(a core.Answered, err error) { done(a.Body, err) }, core.Answered{})
 	switch r := t.Replicas.Get(q.Stream); {
-	case t.Meta.Version < 3:
-		err := core.NeedsVersion(op, 3)
-		err.Kind = core.Unavailable // the version may be raised at any time
-		done(nil, err)
 	case len(q.Body) > core.QuestionMax:
 		done(nil, core.Fail(op, core.TooLarge, "request is %d bytes (maximum %d)", len(q.Body), core.QuestionMax))
 	case r != nil && r.Leads:
@@ -104,7 +101,7 @@ func (t *Router) Deliver(r *Replica) {
 }
 
 // Answered sends a front end's response to the caller.
-func (t *Router) Answered(a *step.Answered) {
+func (t *Router) Answered(a *request.Answered) {
 	err := core.AsError("handle request", a.Err)
 	if err == nil && len(a.Body) > core.QuestionMax {
 		err = core.Fail("handle request", core.Unknown, "response is %d bytes (maximum %d)", len(a.Body), core.QuestionMax)

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard/question"
+	"trine/internal/core/shard/request"
 	"trine/internal/core/shard/shardtest"
 	"trine/internal/core/shard/step"
 )
@@ -48,9 +49,9 @@ func TestLeadersFrontEndAnswersInOrder(t *testing.T) {
 	f.Deliver(f.r)
 	asked := f.Take().Questions
 	equal(t, "questions", fmt.Sprint(len(asked), len(asked[0].Body), asked[1].Stream.ID), fmt.Sprint(2, 1, f.r.ID))
-	f.Answered(&step.Answered{Question: asked[0], Body: make([]byte, core.QuestionMax+1)})
+	f.Answered(&request.Answered{Question: asked[0], Body: make([]byte, core.QuestionMax+1)})
 	equal(t, "response that is too large", shardtest.Sent[*core.Response](f.Take())[0].Err.Kind, core.Unknown)
-	f.Answered(&step.Answered{Question: asked[1], Body: make([]byte, core.QuestionMax)})
+	f.Answered(&request.Answered{Question: asked[1], Body: make([]byte, core.QuestionMax)})
 	f.expect("local response", core.QuestionMax, core.OK)
 }
 

@@ -22,8 +22,7 @@ const (
 
 	silenceMax = 10 * core.Second // of a leader, before its next checkpoint causes a new request
 
-	pacedAppendsVersion = 10          // the cluster version from which all nodes acknowledge paced appends
-	pacedLag            = core.Second // from which an in-sync follower or a voter counts as catching up
+	pacedLag = core.Second // from which an in-sync follower or a voter counts as catching up
 )
 
 // Host is the rest of the node.
@@ -209,7 +208,7 @@ func (m *Manager) CatchUp(l *step.Loop, r *Replica, from core.NodeID, msg *core.
 	t := catchup.Plan(now, r.ID, previous,
 		catchup.Log{Last: r.Applied, Epoch: r.AppliedEpoch, Next: r.Next, Since: r.oldest, Corrupt: r.Corrupt},
 		catchup.Target{Index: cp.Index, Start: cp.Start, EpochAt: memory.EpochAt, Keep: &r.Def.Keep, Manifest: memory.Manifest(),
-			MayOmit: m.Meta.Version >= core.SafeMovesVersion && !r.Def.Keep.Tier.Discard})
+			MayOmit: !r.Def.Keep.Tier.Discard})
 	if t != previous {
 		l.Info("replica is catching up from a checkpoint", "stream", r.Name(), "from", from, "above", t.Kept, "through", cp.Index)
 	}
@@ -396,7 +395,7 @@ func (m *Manager) Send(r *Replica, msg *core.Replicate) {
 }
 
 func (m *Manager) lags(r *Replica, follower core.DiskID) bool {
-	return r.Def != nil && m.Meta.Version >= pacedAppendsVersion && !m.Meta.Catalog.IsWitness(follower) &&
+	return r.Def != nil && !m.Meta.Catalog.IsWitness(follower) &&
 		slices.ContainsFunc(r.Log.Progress(r.Now()), func(p replica.Progress) bool {
 			return p.Disk == follower && (!p.InSync || p.Lag >= pacedLag)
 		})

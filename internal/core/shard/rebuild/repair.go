@@ -247,7 +247,7 @@ func (m *Manager) LacksLocalRecords(r *local.Replica) bool {
 func (m *Manager) markPartial(r *Replica, partial bool) bool {
 	switch {
 	case r.marking:
-	case m.Meta.Version < core.SafeMovesVersion || r.Def.IsPartial(m.Self.Disk) == partial:
+	case r.Def.IsPartial(m.Self.Disk) == partial:
 		return true
 	case !m.Meta.Member:
 	case partial:

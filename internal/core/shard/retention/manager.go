@@ -40,10 +40,6 @@ type Manager struct {
 
 // Trim moves the first offset of a stream, wherever it is led, and returns the new one.
 func (m *Manager) Trim(t *core.Trim, done func(core.Offset, error)) {
-	if t.Copied && m.Meta.Version < core.LinksVersion {
-		done(-1, core.NeedsVersion("trim", core.LinksVersion))
-		return
-	}
 	m.RPC.CallLeader(&rpc.LeaderCall{Op: "trim", Stream: t.Stream, Body: t, Here: t.Here,
 		Done: rpc.Decode(func(t core.Trimmed, err error) { done(t.Start, err) }, core.Trimmed{Start: -1}),
 		Local: func() bool {
@@ -115,7 +111,7 @@ func (m *Manager) Expired(id core.StreamID, start core.Offset) {
 // ForgetAborted must be called after a checkpoint. In a compacted stream, whose start never moves, it removes the
 // aborted transactions from the state once no replica has their records.
 func (m *Manager) ForgetAborted(r *Replica) {
-	if !r.Leads || r.Def == nil || !r.Def.Keep.Compact || r.surveying || m.Meta.Version < 3 || r.Memory.AbortedBelow(r.Next) < abortedMin {
+	if !r.Leads || r.Def == nil || !r.Def.Keep.Compact || r.surveying || r.Memory.AbortedBelow(r.Next) < abortedMin {
 		return
 	}
 	members, epoch, left := slices.Clone(r.Def.Members), r.Epoch, 1
@@ -229,8 +225,6 @@ func (m *Manager) update(req *core.TierRequest, until core.Time, done func(*core
 func (m *Manager) propose(r *Replica, req *core.TierRequest) *core.Error {
 	u, trim := req.Update, req.Trim
 	switch {
-	case m.Meta.Version < core.TierVersion:
-		return core.NeedsVersion(tierOp, core.TierVersion)
 	case r == nil || !r.Leads:
 		return m.Meta.NotLeader(tierOp, req.Stream)
 	case !r.Steady() || r.Sealing || !m.Lease.Authoritative(r.Base()):

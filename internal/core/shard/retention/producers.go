@@ -17,7 +17,7 @@ const (
 // that is left to the next call.
 func (m *Manager) ExpireProducers(req *core.ProducerExpiry, done func()) {
 	r := m.Replicas.Get(req.Stream)
-	if r == nil || !r.Leads || m.Meta.Version < core.CompactStateVersion {
+	if r == nil || !r.Leads {
 		done()
 		return
 	}

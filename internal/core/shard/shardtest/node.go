@@ -67,7 +67,6 @@ func NewNode(t testing.TB, size int, zones ...string) *Node {
 	n.Disk.Config = storage.Config{TailBytes: 1 << 20, TailsBytes: 8 << 20, LargeState: storage.DefaultLargeState, Supported: core.ClusterVersion}
 	n.Writer = storage.NewWriter(n.Env, &n.Disk)
 	n.Metadata = n.open(n.Meta.Replica)
-	n.Meta.Catalog.Knows(core.ClusterVersion)
 	n.Apply(catalog.Raise(core.Raise{To: core.ClusterVersion, New: true}))
 	zones = append(zones, make([]string, size)...)
 	for i, v := range voters {

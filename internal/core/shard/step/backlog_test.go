@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/core/shard/request"
 )
 
 func messageFrom(n core.NodeID, m core.Message) Event {
@@ -29,7 +30,7 @@ func TestOnlyUrgentEventsOvertakeABacklog(t *testing.T) {
 		"same link":      {Event{Kind: LinkDown, Peer: core.Peer{Node: 2}}, false},
 		"stream write":   {Event{Kind: Flushed}, false},
 		"append":         {messageFrom(2, &core.Request{Body: &core.Enter{}}), false},
-		"client":         {Event{Kind: Asked, Ask: &Ask{Remove: true}}, false},
+		"client":         {Event{Kind: Asked, Ask: &request.Remove{}}, false},
 	} {
 		var b Backlog
 		c.event.ID = 1

@@ -33,10 +33,11 @@ type Event struct {
 	ID   uint64
 	Gone bool
 
+	Version  int  // for LinkUp: the cluster version that the peer has reported
 	Metadata bool // it is the result of a write of the cluster metadata
 
 	Msg   core.Message
-	Ask   *Ask
+	Ask   Request
 	Found []core.Entry
 	Start core.Offset
 	Err   error
@@ -49,109 +50,19 @@ type Event struct {
 	call func() // of Posted
 }
 
-// Ask is what a front end asks, one of its groups of fields set, with whom to tell.
-type Ask struct {
-	Appends []core.Append
-	Settles []core.Settle
+// Request is what a front end asks. Package request has the implementations.
+type Request interface{ Scope() Scope }
 
-	Read     *core.Read
-	ReadDone func([]core.ReadAnswer)
-
-	Find     *core.Find
-	FindDone func(core.Found, error)
-
-	Track     *core.TrackRequest
-	TrackDone func(core.Tracking, error)
-
-	Survey       *core.SurveyAsk
-	SurveyDone   func(core.Survey, error)
-	Figures      func([]core.Figures) // of all streams that this node leads
-	AddFigures   func([]core.Figures) // optional; it may complete each part of the result before Figures is called
-	Progress     *core.ProgressAsk
-	ProgressDone func(core.ProgressReport)
-	Trim         *core.Trim
-	TrimDone     func(core.Offset, error)
-	Expire       *core.ProducerExpiry // answered with Done
-
-	// SurveyLed is called for each stream that this node leads, and then Done. The survey has only the fields on the
-	// progress of replicas, and is valid only during the call.
-	SurveyLed func(*core.Stream, *core.Survey)
-
-	Tier       *core.TierRequest
-	TierDone   func(*core.TierFigures, error)
-	Tiered     *core.TierPoll
-	TieredDone func([]*core.TierFigures)
-	Limit      *core.WriteLimit
-	LimitDone  func(delayed bool)
-
-	Attach *core.Attach
-	Holder core.Holder
-	Credit *core.Credit
-	Detach *core.DetachAsk // Consumer.Incarnation is filled in here
-
-	Inspect     *core.InspectAsk
-	InspectDone func(core.QueueInfo, error)
-
-	Purge     *core.PurgeAsk
-	PurgeDone func(int64, error)
-
-	Adopt  *core.Adoption
-	Resume bool // end the pause at the start; see shard.Options.PauseKey
-
-	Define     *core.Definition
-	Name       string // of the stream to alter or remove
-	Alter      *core.Alteration
-	StreamDone func(*core.Stream, error) // of Define and Alter
-
-	Remove bool
-	IfID   core.StreamID
-
-	Put     []core.Change
-	PutDone func(core.Revision, error)
-
-	Move []core.NodeID
-
-	KeepSettled core.Time // see storage.Disk.KeepAcknowledged
-
-	Operate *core.Operation
-
-	Leaving     core.NodeID // what is left there
-	LeavingDone func(core.Leaving, error)
-
-	Remains     string // what this node's copy has of the stream
-	RemainsDone func(core.Remains, error)
-
-	Copying *core.Copying
-
-	Confirm bool // wait until the applied metadata holds on every node
-	Sync    bool
-	SyncFor core.StreamID  // like Sync, but a request for this stream, which need not exist
-	Runs    *core.DiskRuns // the disk began another run
-
-	Stop bool // hand over what is led, then say Done
-
-	Question     *core.Question
-	QuestionDone func([]byte, error)
-
-	ForwardDone *ForwardDone // the front end has routed what a queue gave up
-	Answered    *Answered    // the front end has answered one of Turn.Questions
-
-	Done func(error) // of Attach, Detach, Adopt, Remove, Move, Operate, Confirm, Sync, SyncFor, Stop
-}
-
-// ForwardDone says that a Forward was routed, or why not.
-type ForwardDone struct {
+// Scope says which work a request is ordered with. The parts of an Append, a Settle or a Put are ordered individually.
+type Scope struct {
+	// Stream, unless it is 0, selects the shard that handles the request. Other requests run in a control step.
 	Stream core.StreamID
-	Epoch  core.Epoch
-	Offset core.Offset
-	Err    error
-}
-
-// Answered is a front end's response to a Question.
-type Answered struct {
-	Question Question
-	Body     []byte
-	Err      error
+	// Name is the only stream whose earlier appends must precede a request without a Stream.
+	Name string
+	// Independent is set if no earlier append must precede a request without a Stream.
+	Independent bool
+	// Report is set if the request need not wait for the events of data shards.
+	Report bool
 }
 
 // Run performs the work of a Posted event.

@@ -277,7 +277,7 @@ func (r *Replica) Encoding() bool { return r.encoder != nil }
 func (r *Replica) BeginCheckpoint() *core.Checkpoint {
 	cp := r.newCheckpoint()
 	if r.Queue != nil {
-		cp.Memory, cp.Machine = r.Memory.Encode(), r.Queue.Snapshot().Encode(r.writer.Meta.Version)
+		cp.Memory, cp.Machine = r.Memory.Encode(), r.Queue.Snapshot().Encode()
 	} else if !r.Witness {
 		cp.Memory, cp.Machine = r.Encode()
 	}

@@ -21,8 +21,7 @@ func stateOf(cp *core.Checkpoint) *queueState {
 	return state
 }
 
-// hasLargeQueue reports whether the replica's state must be encoded outside the loop. Messages count too, because the
-// formats before core.CompactStateVersion list each one.
+// hasLargeQueue reports whether the replica's state must be encoded outside the loop. Each message counts as a byte.
 func (r *Replica) hasLargeQueue() bool {
 	if r.Queue == nil {
 		return false
@@ -70,10 +69,10 @@ func (r *Replica) EncodeCheckpoint(done func(*core.Checkpoint, *core.Reclaim)) *
 	cp, snapshot := r.newCheckpoint(), r.Queue.Snapshot()
 	cp.Memory, r.pending = r.Memory.Encode(), cp
 	r.Loop.Spend(checkpointCost)
-	version, next, backlog := r.writer.Meta.Version, r.Next, r.backlogBytes()
+	next, backlog := r.Next, r.backlogBytes()
 	var machine []byte
 	r.Loop.Compute(func() {
-		machine, needed = snapshot.Encode(version), coarsen(snapshot.Reclaim(next), backlog)
+		machine, needed = snapshot.Encode(), coarsen(snapshot.Reclaim(next), backlog)
 	}, func() {
 		if r.pending == cp && !r.Dropped {
 			cp.Machine, cp.State, r.pending = machine, &queueState{snapshot, len(machine)}, nil
@@ -85,9 +84,9 @@ func (r *Replica) EncodeCheckpoint(done func(*core.Checkpoint, *core.Reclaim)) *
 
 // EncodeForPeer encodes a checkpoint that has a State outside the loop, and passes the result to done.
 func (r *Replica) EncodeForPeer(cp *core.Checkpoint, done func(*core.Checkpoint)) {
-	encoded, snapshot, version := *cp, stateOf(cp).snapshot, r.writer.Meta.Version
+	encoded, snapshot := *cp, stateOf(cp).snapshot
 	encoded.State = nil
-	r.Loop.Compute(func() { encoded.Machine = snapshot.Encode(version) }, func() { done(&encoded) })
+	r.Loop.Compute(func() { encoded.Machine = snapshot.Encode() }, func() { done(&encoded) })
 }
 
 // NeedsDecoding reports whether a peer's checkpoint is too large for Install to decode.

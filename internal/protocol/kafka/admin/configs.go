@@ -168,7 +168,7 @@ func (s *Service) planAlteration(tx *front.Tx, a alteration, syncErr error) ([]c
 		if syncErr != nil {
 			return nil, syncErr
 		}
-		return s.GroupSettings.Plan(a.name, a.edit, s.GroupDefaults.Shown(), s.Node.Cluster().Version())
+		return s.GroupSettings.Plan(a.name, a.edit, s.GroupDefaults.Shown())
 	case kmsg.ConfigResourceTypeBrokerLogger, kmsg.ConfigResourceTypeClientMetrics:
 		return nil, errcode.Errorf(errcode.InvalidRequest, "Configuration of resource type %v is not supported.", a.kind)
 	}
@@ -178,5 +178,5 @@ func (s *Service) planAlteration(tx *front.Tx, a alteration, syncErr error) ([]c
 // UpdateFeatures handles UpdateFeatures. The features follow the cluster version, so it accepts only the current levels.
 // Version 1 can only validate, and version 2 has one result for all features.
 func (s *Service) UpdateFeatures(r *conn.Request, req *kmsg.UpdateFeaturesRequest) {
-	r.Reply(settings.UpdateFeatures(req, s.Node.Cluster().Version()))
+	r.Reply(settings.UpdateFeatures(req))
 }

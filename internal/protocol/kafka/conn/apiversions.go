@@ -41,17 +41,14 @@ func (s *Server) listVersions(version, code int16) *kmsg.ApiVersionsResponse {
 	if code == errcode.InvalidRequest {
 		return resp
 	}
-	clusterVersion := s.node.Cluster().Version()
 	for _, api := range s.apis {
 		if api == nil || code == errcode.UnsupportedVersion && api.Key != kmsg.ApiVersions { // the client will ask again
 			continue
 		}
-		if settings.Serves(api.Key, clusterVersion) {
-			key := kmsg.NewApiVersionsResponseApiKey()
-			key.ApiKey, key.MinVersion, key.MaxVersion = int16(api.Key), api.Min, api.Max
-			resp.ApiKeys = append(resp.ApiKeys, key)
-		}
+		key := kmsg.NewApiVersionsResponseApiKey()
+		key.ApiKey, key.MinVersion, key.MaxVersion = int16(api.Key), api.Min, api.Max
+		resp.ApiKeys = append(resp.ApiKeys, key)
 	}
-	settings.WithFeatures(resp, clusterVersion)
+	settings.WithFeatures(resp, s.node.Cluster().Version())
 	return resp
 }

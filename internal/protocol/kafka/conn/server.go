@@ -10,7 +10,6 @@ import (
 	"trine/internal/protocol/kafka/env"
 	"trine/internal/protocol/kafka/quota"
 	"trine/internal/protocol/kafka/sasl"
-	"trine/internal/protocol/kafka/settings"
 	"trine/internal/service/auth"
 )
 
@@ -57,10 +56,9 @@ func NewServer(cfg Config, apis []*API) *Server {
 	return s
 }
 
-// API returns the API with a key. It returns nil if there is none, or if the cluster's version does not allow it yet.
-// Transactional requests are always accepted, because their handlers return an error that clients understand.
+// API returns the API with a key. It returns nil if there is none.
 func (s *Server) API(key kmsg.Key) *API {
-	if key < 0 || int(key) >= len(s.apis) || !settings.IsTransactionKey(key) && !settings.Allows(key, s.node.Cluster().Version()) {
+	if key < 0 || int(key) >= len(s.apis) {
 		return nil
 	}
 	return s.apis[key]

@@ -54,12 +54,3 @@ func (n *Node) After(delay core.Time, do func()) { n.Later(n.Now().Mono+delay, d
 
 // Go calls do on another goroutine. Use it for slow work, which must not run on the event loop.
 func (n *Node) Go(do func()) { n.Later(0, do) }
-
-// TransactionsVersion is the first cluster version that supports transactions.
-const TransactionsVersion = 3
-
-// TransactionsUnsupported is the error message for transactional requests before TransactionsVersion.
-const TransactionsUnsupported = "transactions require cluster version 3; see `trine cluster raise`"
-
-// SupportsTransactions reports whether the cluster has reached TransactionsVersion.
-func (n *Node) SupportsTransactions() bool { return n.Cluster().Version() >= TransactionsVersion }

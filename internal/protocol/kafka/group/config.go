@@ -32,8 +32,6 @@ type Config struct {
 	Topics    consumer.Topics                      // that they read
 	Told      func(group string) map[string]string // the settings that a group has of its own; nil: none has
 
-	// ClusterVersion returns the version of the cluster. If it is nil, the latest version applies.
-	ClusterVersion func() int
 	// History returns the core.Truncation.Revision of a partition's current history. It is optional.
 	History func(topic string, partition int32) core.Revision
 	// HistoryAt returns that of the history to which a leader epoch belongs. It is optional.

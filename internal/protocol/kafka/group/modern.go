@@ -12,9 +12,6 @@ import (
 	"trine/internal/protocol/kafka/group/consumer"
 )
 
-// assignmentEpochsVersion is the cluster version from which every coordinator preserves assignment epochs.
-const assignmentEpochsVersion = 16
-
 // Resolve asks which topics patterns match: a machine's question to its host, answered by Resolved. Only those count
 // that the client may see for whom the group asks.
 type Resolve struct {
@@ -73,7 +70,6 @@ func (c *Coordinator) world(group string) *consumer.World {
 		return c.shareWorld(group)
 	}
 	w := &consumer.World{Now: c.now, Topics: c.cfg.Topics, Assignors: c.cfg.Assignors, Settings: c.cfg.Consumers}
-	w.AssignmentEpochs = c.cfg.ClusterVersion == nil || c.cfg.ClusterVersion() >= assignmentEpochsVersion
 	if c.cfg.Told != nil {
 		told := c.cfg.Told(group)
 		number(told["consumer.session.timeout.ms"], &w.SessionMs)

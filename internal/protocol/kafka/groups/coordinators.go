@@ -58,7 +58,7 @@ func (s *Service) newCoordinator(int32) statemachine.Machine {
 	rules.History = func(topic string, partition int32) core.Revision {
 		return s.Topics.Get(topic).Stream(partition).History().Revision
 	}
-	rules.HistoryAt, rules.ClusterVersion = s.historyAt, s.Node.Cluster().Version
+	rules.HistoryAt = s.historyAt
 	return group.New(rules)
 }
 

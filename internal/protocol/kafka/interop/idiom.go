@@ -28,7 +28,6 @@ var Kafka = interop.Idiom{
 		Settled:      []string{consumerOffsets, shareStates},
 		DecodeOffset: decodeOffset,
 		RenewOffsets: renewOffsets,
-		CheckVersion: checkSettingsVersion,
 	},
 	Standby:       standby,
 	ConsumerState: []string{consumerOffsets, shareStates},

@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/protocol/kafka/conn"
-	"trine/internal/protocol/kafka/env"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/topics"
 )
@@ -16,7 +15,7 @@ var coordinatorTopics = map[int8]string{0: topics.ConsumerOffsets, 1: topics.Tra
 // first request creates the coordinators' internal topic. From version 4, a request can have several keys.
 func (s *Service) FindCoordinator(r *conn.Request, req *kmsg.FindCoordinatorRequest) {
 	reply := func(*topics.Topic) { r.Reply(s.coordinators(req, r.Client().Brokers())) }
-	if name := coordinatorTopics[req.CoordinatorType]; name == topics.ConsumerOffsets || name != "" && s.node.SupportsTransactions() {
+	if name := coordinatorTopics[req.CoordinatorType]; name != "" {
 		s.topics.EnsureInternal(r, name, reply)
 	} else {
 		reply(nil)
@@ -45,8 +44,6 @@ func (s *Service) coordinator(key string, kind int8, brokers conn.Brokers) kmsg.
 	}
 	name := coordinatorTopics[kind]
 	switch {
-	case name == topics.TransactionState && !s.node.SupportsTransactions():
-		return failed(errcode.TransactionalIDAuthorizationFailed, env.TransactionsUnsupported)
 	case name == "":
 		return failed(errcode.InvalidRequest, "Unsupported coordinator type; only group and transaction coordinators are available.")
 	}

@@ -36,7 +36,7 @@ func (r *runner) describeSettings(ctx context.Context, names []string, problems 
 				problems[t.ResourceName] = r.source.explain("describe the topic's settings", kerr.ErrorForCode(t.ErrorCode)).Error()
 				continue
 			}
-			values, warnings := convertSettings(r.Topics.Defaults(), r.Core.Cluster().Version(), t.ResourceName, t.Configs)
+			values, warnings := convertSettings(r.Topics.Defaults(), t.ResourceName, t.Configs)
 			all[t.ResourceName] = values
 			r.warn("settings/"+t.ResourceName, warnings...)
 		}
@@ -46,7 +46,7 @@ func (r *runner) describeSettings(ctx context.Context, names []string, problems 
 
 // convertSettings returns the settings that make a topic behave as on the source: those that are set on the topic, and
 // those of the source's defaults that differ from this cluster's. The latter include the retention time.
-func convertSettings(broker *settings.Broker, version int, topic string, configs []kmsg.DescribeConfigsResponseResourceConfig) (
+func convertSettings(broker *settings.Broker, topic string, configs []kmsg.DescribeConfigsResponseResourceConfig) (
 	values map[string]string, warnings []string) {
 	values = map[string]string{}
 	for _, c := range configs {
@@ -57,15 +57,14 @@ func convertSettings(broker *settings.Broker, version int, topic string, configs
 			continue
 		}
 		one := map[string]string{c.Name: *c.Value}
-		_, err := broker.Topic(one)
-		if err = cmp.Or(err, settings.CheckVersion(one, version)); err != nil {
+		if _, err := broker.Topic(one); err != nil {
 			warnings = append(warnings, fmt.Sprintf("topic %q: the setting %s=%.100s was not copied: %v", topic, c.Name, *c.Value, err))
 			continue
 		}
 		values[c.Name] = *c.Value
 	}
 	t, _ := broker.Topic(values) // each value was checked
-	if err := broker.CheckTiering(&t, broker.Defaults(), version); err != nil {
+	if err := broker.CheckTiering(&t, broker.Defaults()); err != nil {
 		delete(values, settings.RemoteStorage)
 		warnings = append(warnings, fmt.Sprintf("topic %q: the setting %s=true was not copied, so the disks must hold "+
 			"the topic's whole history: %v", topic, settings.RemoteStorage, err))

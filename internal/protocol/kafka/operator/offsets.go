@@ -11,7 +11,6 @@ import (
 	"trine/internal/front"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
-	"trine/internal/protocol/kafka/settings"
 	"trine/internal/protocol/kafka/topics"
 	"trine/internal/service/monitor"
 )
@@ -150,9 +149,6 @@ func (m *Monitor) setStartOffsets(ctx context.Context, name string, positions []
 func (m *Monitor) restoreShareStates(ctx context.Context, name string, positions []monitor.Progress) error {
 	invalid := func(detail string) error {
 		return &core.Error{Op: opRestore, Name: name, Kind: core.Invalid, Detail: detail}
-	}
-	if !settings.Serves(kmsg.ShareFetch, m.cfg.Node.Cluster().Version()) {
-		return invalid("share groups require a newer cluster version; see `trine cluster raise`")
 	}
 	change := group.States{Group: name}
 	for _, p := range positions {

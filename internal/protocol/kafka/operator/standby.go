@@ -153,7 +153,7 @@ func (m *Monitor) TakeOver(ctx context.Context, l monitor.Link, promoted bool) e
 }
 
 // clampPositions moves groups back to the end of partitions that the link had left out. Otherwise, they would skip
-// the next records. From core.LossesVersion on, a promotion is also a truncation, which covers unavailable partitions.
+// the next records. A promotion is also a truncation, which covers unavailable partitions.
 func (m *Monitor) clampPositions(ctx context.Context, l monitor.Link) error {
 	stored, err := m.storedGroups(ctx, nil)
 	if err != nil {
@@ -171,11 +171,7 @@ func (m *Monitor) clampPositions(ctx context.Context, l monitor.Link) error {
 		}
 		groups = append(groups, ahead)
 	}
-	unchecked, err := ends.Unchecked(m.cfg.Node.Core)
-	if err == nil && len(unchecked) > 0 && m.cfg.Node.Cluster().Version() < core.LossesVersion {
-		m.cfg.Node.Log.Warn("partitions are unavailable; consumer offsets may be beyond their ends", "streams", unchecked)
-	}
-	return errors.Join(err, ctx.Err(), m.setPositions(groups, func(g *copiedGroup) error {
+	return errors.Join(ends.ErrIfLed(m.cfg.Node.Core), ctx.Err(), m.setPositions(groups, func(g *copiedGroup) error {
 		return l.Survey.RestoreOffsets(ctx, interop.Name, g.Name, g.Partitions)
 	}))
 }

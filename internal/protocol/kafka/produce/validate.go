@@ -3,7 +3,6 @@ package produce
 import (
 	"trine/internal/core"
 	"trine/internal/core/record"
-	"trine/internal/protocol/kafka/env"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/interop"
 	"trine/internal/protocol/kafka/recordbatch"
@@ -90,8 +89,6 @@ func (p *request) check(b *batch, coder *record.Coder, now core.Now, syncErr err
 		return errcode.UnknownTopicID, ""
 	case b.partition == nil:
 		return errcode.UnknownTopicOrPartition, ""
-	case p.transactionalID != nil && !p.service.Node.SupportsTransactions():
-		return errcode.TransactionalIDAuthorizationFailed, env.TransactionsUnsupported
 	case b.topic.Internal():
 		return errcode.InvalidTopicException, "Cannot produce to an internal topic."
 	}

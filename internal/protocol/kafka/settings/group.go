@@ -42,8 +42,6 @@ const (
 	deliveryLimit = "share.delivery.count.limit"
 	recordLocks   = "share.partition.max.record.locks"
 	renewEnable   = "share.renew.acknowledge.enable"
-
-	shareLimitsVersion = 16
 )
 
 func resets(value string) bool {

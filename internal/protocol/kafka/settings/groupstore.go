@@ -1,7 +1,6 @@
 package settings
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -70,7 +69,7 @@ func (b *GroupStore) Names() []string {
 
 // Plan gives the change that tells a group other settings, where the node was started as started says.
 func (b *GroupStore) Plan(group string, edit func(map[string]string) (map[string]string, error),
-	started map[string]string, clusterVersion int) ([]core.Change, error) {
+	started map[string]string) ([]core.Change, error) {
 	if group == "" {
 		return nil, BadRequest("Default group resources are not allowed.")
 	}
@@ -79,7 +78,7 @@ func (b *GroupStore) Plan(group string, edit func(map[string]string) (map[string
 	b.mu.Unlock()
 	next, err := edit(maps.Clone(old.Settings))
 	if err == nil {
-		err = cmp.Or(CheckGroup(next, started), CheckVersion(next, clusterVersion))
+		err = CheckGroup(next, started)
 	}
 	if err != nil || len(next) == 0 && old.revision == 0 {
 		return nil, err

@@ -2,8 +2,6 @@ package settings
 
 import (
 	"strings"
-
-	"trine/internal/core"
 )
 
 // The names of the settings for tiered storage that other packages use.
@@ -14,9 +12,8 @@ const (
 
 // The settings for delayed uploads (KIP-1241), and the cluster version from which every node can load them.
 const (
-	copyLagBytes   = "remote.copy.lag.bytes"
-	copyLagMs      = "remote.copy.lag.ms"
-	copyLagVersion = 14
+	copyLagBytes = "remote.copy.lag.bytes"
+	copyLagMs    = "remote.copy.lag.ms"
 )
 
 // tiering holds the settings that matter to a topic with tiered storage.
@@ -72,15 +69,12 @@ func (r retention) check(name string, copyDisabled bool) error {
 	return nil
 }
 
-// CheckTiering returns an error if a topic's settings for tiered storage cannot replace its previous ones. version is
-// that of the cluster. Broker.Topic cannot check this, because every node must load every stored topic.
-func (b *Broker) CheckTiering(t, previous *Topic, version int) error {
+// CheckTiering returns an error if a topic's settings for tiered storage cannot replace its previous ones.
+// Broker.Topic cannot check this, because every node must load every stored topic.
+func (b *Broker) CheckTiering(t, previous *Topic) error {
 	begins := t.Tiered && !previous.Tiered || t.Keep.Tier.Upload && !previous.Keep.Tier.Upload
-	switch {
-	case begins && !b.Bool(RemoteStorageSystem):
+	if begins && !b.Bool(RemoteStorageSystem) {
 		return refuse("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
-	case begins && version < core.TierVersion:
-		return refuse("%s=true %s", RemoteStorage, core.NeedsVersion("", core.TierVersion).Detail)
 	}
 	return t.checkTiering(previous)
 }

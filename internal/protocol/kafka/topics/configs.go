@@ -58,8 +58,7 @@ func (m *Manager) PlanBrokerConfigs(name string, edit Edit) ([]core.Change, erro
 	if err != nil || defaults == nil {
 		return changes, err
 	}
-	version := m.node.Cluster().Version()
-	if err := cmp.Or(settings.CheckVersion(defaults.All, version), defaults.Defaults().CheckChange(m.Defaults().Defaults())); err != nil {
+	if err := defaults.Defaults().CheckChange(m.Defaults().Defaults()); err != nil {
 		return nil, err
 	}
 	conflict := m.findConflict(defaults)
@@ -68,7 +67,7 @@ func (m *Manager) PlanBrokerConfigs(name string, edit Edit) ([]core.Change, erro
 		if err != nil {
 			return nil, err
 		}
-		if err := defaults.CheckTiering(&s, &t.Settings, version); err != nil && t.Shared == nil {
+		if err := defaults.CheckTiering(&s, &t.Settings); err != nil && t.Shared == nil {
 			return nil, errcode.Errorf(errcode.InvalidConfig, "Topic '%s' uses tiered storage: %v", t.Name, err)
 		}
 		changes = append(changes, t.conform(&s, conflict)...)
@@ -78,8 +77,7 @@ func (m *Manager) PlanBrokerConfigs(name string, edit Edit) ([]core.Change, erro
 
 // checkSettings returns an error if a topic's settings cannot replace its previous ones.
 func (m *Manager) checkSettings(s, previous *settings.Topic) error {
-	version := m.node.Cluster().Version()
-	return cmp.Or(s.CheckChange(previous), settings.CheckVersion(s.Written, version), m.Defaults().CheckTiering(s, previous, version))
+	return cmp.Or(s.CheckChange(previous), m.Defaults().CheckTiering(s, previous))
 }
 
 // checkMinZones rejects a minimum number of zones that a topic with so many replicas could never reach.
@@ -90,7 +88,7 @@ func (m *Manager) checkMinZones(s *settings.Topic, old map[string]string, factor
 		return nil
 	}
 	policy, cluster := s.Policy(factor), m.node.Cluster()
-	problem := core.LayoutOf(cluster.Nodes()).CheckMinZones(policy.MinZones, cluster.Version())
+	problem := core.LayoutOf(cluster.Nodes()).CheckMinZones(policy.MinZones)
 	if problem == nil && !errors.As(policy.Check(), &problem) {
 		return nil
 	}

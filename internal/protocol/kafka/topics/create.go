@@ -105,7 +105,7 @@ func (m *Manager) define(topic string, index int32, s *settings.Topic, factor in
 	}
 	mode := m.partitionMode(s, explicit || IsInternal(topic))
 	return &core.Definition{Name: StreamName(topic, index), Policy: s.Policy(factor),
-		Keep: s.Keep, At: NodeIDs(nodes), Labels: mode.Labels(m.node.Cluster(), labels)}
+		Keep: s.Keep, At: NodeIDs(nodes), Labels: mode.Labels(labels)}
 }
 
 // NodeIDs converts broker IDs.

@@ -168,7 +168,7 @@ func (m *Manager) Resize(s *core.Stream, factor int) core.Alteration {
 		return core.Alteration{Policy: &p, Labels: target.Choose(labels)}
 	}
 	goal := t.Settings.Policy(factor)
-	if goal.MinInSync <= max(p.MinInSync, 1) || m.node.Cluster().Version() < core.DefaultReplicasVersion {
+	if goal.MinInSync <= max(p.MinInSync, 1) {
 		return core.Alteration{Policy: &goal, Labels: labels}
 	}
 	return core.Alteration{Policy: &p, Labels: reconcile.Follow(s, labels)}

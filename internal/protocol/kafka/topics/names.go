@@ -3,7 +3,6 @@ package topics
 import (
 	"strings"
 
-	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/settings"
@@ -18,7 +17,7 @@ const nameLockPrefix = "kafka/topic-name/"
 
 // nameLock returns the key of the document for a name, or "" if the name cannot collide.
 func (m *Manager) nameLock(name string) string {
-	if !strings.ContainsAny(name, "._") || m.node.Cluster().Version() < core.TopicNameLocksVersion {
+	if !strings.ContainsAny(name, "._") {
 		return ""
 	}
 	return nameLockPrefix + strings.ReplaceAll(name, ".", "_")

@@ -14,16 +14,11 @@ import (
 // WriteTxnMarkers handles WriteTxnMarkers, which ends transactions in partitions that this node leads. Operators use it to
 // abort a hanging transaction.
 func (s *Service) WriteTxnMarkers(r *conn.Request, req *kmsg.WriteTxnMarkersRequest) {
-	if !s.refuseIfUnsupported(r, req) {
-		s.Driver.WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { r.Resume(func() { r.Reply(resp) }) })
-	}
+	s.Driver.WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { r.Resume(func() { r.Reply(resp) }) })
 }
 
 // DescribeTransactions handles DescribeTransactions, which returns the state of transactional IDs that this node coordinates.
 func (s *Service) DescribeTransactions(r *conn.Request, req *kmsg.DescribeTransactionsRequest) {
-	if s.refuseIfUnsupported(r, req) {
-		return
-	}
 	resp := conn.ResponseTo[*kmsg.DescribeTransactionsResponse](req)
 	resp.TransactionStates = make([]kmsg.DescribeTransactionsResponseTransactionState, len(req.TransactionalIDs))
 	pending := r.ReplyAfter(resp)
@@ -59,9 +54,6 @@ func (s *Service) DescribeTransactions(r *conn.Request, req *kmsg.DescribeTransa
 // ListTransactions handles ListTransactions, which returns the transactional IDs that this node coordinates. A client asks
 // every node. Version 1 adds a filter by duration, and version 2 one by regular expression.
 func (s *Service) ListTransactions(r *conn.Request, req *kmsg.ListTransactionsRequest) {
-	if s.refuseIfUnsupported(r, req) {
-		return
-	}
 	resp := conn.ResponseTo[*kmsg.ListTransactionsResponse](req)
 	filter := &txn.List{OverMs: -1}
 	if len(req.ProducerIDFilters) > 0 {

@@ -10,8 +10,5 @@
 // A partition, including a group's partition of __consumer_offsets, accepts a transactional write only after the
 // coordinator has added it to the transaction.
 //
-// Below env.TransactionsVersion, each transactional request fails with TRANSACTIONAL_ID_AUTHORIZATION_FAILED. That is the
-// only code that every client treats as fatal in each of these requests.
-//
 // The coordinators of a standby cluster are paused until its takeover is complete.
 package transactions

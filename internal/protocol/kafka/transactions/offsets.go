@@ -33,9 +33,6 @@ type offsetCommit struct {
 // Version 3 adds the member and its generation, and version 4 TRANSACTION_ABORTABLE. From version 5, the producer sends no
 // AddOffsetsToTxn before it.
 func (s *Service) TxnOffsetCommit(r *conn.Request, req *kmsg.TxnOffsetCommitRequest) {
-	if s.refuseIfUnsupported(r, req) {
-		return
-	}
 	known := true
 	for _, t := range req.Topics {
 		for i := range t.Partitions {

@@ -37,8 +37,6 @@ func (s *Service) InitProducerID(r *conn.Request, req *kmsg.InitProducerIDReques
 		if id, ok := s.IDs.Take(func(id int64, err error) { r.Resume(func() { allocated(id, err) }) }); ok {
 			allocated(id, nil)
 		}
-	case !s.Node.SupportsTransactions():
-		respond(errcode.TransactionalIDAuthorizationFailed, -1, -1)
 	case (req.ProducerID == -1) != (req.ProducerEpoch == -1):
 		respond(errcode.InvalidRequest, -1, -1)
 	default:
@@ -52,9 +50,6 @@ func (s *Service) InitProducerID(r *conn.Request, req *kmsg.InitProducerIDReques
 // transaction. One unknown or unauthorized partition fails them all. Version 2 adds PRODUCER_FENCED. From version 4, the
 // request comes from a broker, and can verify several transactions.
 func (s *Service) AddPartitionsToTxn(r *conn.Request, req *kmsg.AddPartitionsToTxnRequest) {
-	if s.refuseIfUnsupported(r, req) {
-		return
-	}
 	if req.Version >= 4 {
 		s.Driver.AddPartitions(req, func(resp *kmsg.AddPartitionsToTxnResponse) { r.Resume(func() { r.Reply(resp) }) })
 		return
@@ -111,9 +106,6 @@ func (s *Service) checkPartition(r *conn.Request, topic string, index int32, syn
 // AddOffsetsToTxn handles AddOffsetsToTxn, which adds a group's partition of the offsets topic to a transaction. Version 2
 // adds PRODUCER_FENCED.
 func (s *Service) AddOffsetsToTxn(r *conn.Request, req *kmsg.AddOffsetsToTxnRequest) {
-	if s.refuseIfUnsupported(r, req) {
-		return
-	}
 	resp := conn.ResponseTo[*kmsg.AddOffsetsToTxnResponse](req)
 	s.Topics.EnsureInternal(r, topics.ConsumerOffsets, func(offsets *topics.Topic) {
 		if offsets == nil {
@@ -137,9 +129,6 @@ func groupPartition(offsets *topics.Topic, name string) []txn.Partition {
 // EndTxn handles EndTxn, which commits or aborts a transaction. Version 2 adds PRODUCER_FENCED. From version 5, each
 // transaction has its own epoch, and the response has the next one (KIP-890).
 func (s *Service) EndTxn(r *conn.Request, req *kmsg.EndTxnRequest) {
-	if s.refuseIfUnsupported(r, req) {
-		return
-	}
 	command := &txn.End{Producer: req.ProducerID, Epoch: req.ProducerEpoch, Commit: req.Commit}
 	if req.Version >= 5 {
 		command.Version = 2

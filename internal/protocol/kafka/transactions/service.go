@@ -3,13 +3,10 @@ package transactions
 import (
 	"errors"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop"
 	"trine/internal/front/statemachine"
-	"trine/internal/protocol/kafka/acl"
 	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/env"
 	"trine/internal/protocol/kafka/errcode"
@@ -119,15 +116,6 @@ func (s *Service) writeGroupMarker(p txn.Partition, m *driver.Marker, done func(
 		}
 		done(driver.MarkedBy(lastMarker, err))
 	})
-	return true
-}
-
-// refuseIfUnsupported reports whether it has refused a request, because a node of the cluster may not know transactions.
-func (s *Service) refuseIfUnsupported(r *conn.Request, req kmsg.Request) bool {
-	if s.Node.SupportsTransactions() {
-		return false
-	}
-	r.Reply(acl.Refuse(req, errcode.TransactionalIDAuthorizationFailed))
 	return true
 }
 

@@ -27,7 +27,7 @@ var AMQP = interop.Idiom{
 	Object:   object,
 	Place:    place,
 	Backup: interop.Backup{Local: []string{"amqp/n/"}, Settled: []string{mqttSessionPrefix},
-		Content: []string{mqttRetainedPrefix}, Describes: bound, Rebind: rebind, CheckVersion: CheckPolicyVersion},
+		Content: []string{mqttRetainedPrefix}, Describes: bound, Rebind: rebind},
 	Standby: standby,
 	Header:  LetterHeader,
 	Plain:   plain,

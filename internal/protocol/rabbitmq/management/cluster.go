@@ -1,7 +1,6 @@
 package management
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -9,8 +8,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/topology"
-	"trine/internal/service/auth"
-	"trine/internal/util/pcre"
 )
 
 // operation starts a request to the cluster, and passes its result to done.
@@ -67,9 +64,6 @@ func (s *server) update(c *call, plan func(*front.Tx) error) error {
 		c.tx = tx
 		refusal = plan(tx)
 		c.tx = outer
-		for _, change := range tx.Changes() {
-			refusal = cmp.Or(refusal, clusterError(pcre.CheckVersion(cluster.Version(), auth.Patterns(change.Key, change.Value)...)))
-		}
 		return refusal
 	})
 	switch kind := core.KindOf(err); {

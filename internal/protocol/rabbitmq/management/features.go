@@ -1,7 +1,5 @@
 package management
 
-import "slices"
-
 // featureRoutes are the paths of this file.
 var featureRoutes = []route{
 	{"GET", "feature-flags", managers, false, (*server).featureFlags},
@@ -34,10 +32,6 @@ var flags = []featureFlag{
 	{"tracking_records_in_ets", "Cluster-wide connection tracking"},
 	{"user_limits", "Per-user connection and channel limits"},
 	{"virtual_host_metadata", "Virtual host descriptions and tags"},
-}
-
-// rabbitMQ4Flags are the further flags from model.RabbitMQ4Version on.
-var rabbitMQ4Flags = []featureFlag{
 	{"khepri_db", "Cluster metadata is replicated with Raft"},
 	{"message_containers", "Messages are stored in the format of their protocol"},
 	{"rabbitmq_4.0.0", "Features of RabbitMQ 4.0"},
@@ -47,16 +41,9 @@ var rabbitMQ4Flags = []featureFlag{
 	{"stream_single_active_consumer", "Single active consumer for streams"},
 }
 
-func (s *server) enabledFlags() []featureFlag {
-	if s.f.RabbitMQ4() {
-		return slices.Concat(flags, rabbitMQ4Flags)
-	}
-	return flags
-}
-
 func (s *server) featureFlags(*call) (any, error) {
 	all := []object{}
-	for _, f := range s.enabledFlags() {
+	for _, f := range flags {
 		all = append(all, object{"name": f.name, "desc": f.desc, "doc_url": "", "state": "enabled",
 			"stability": "required", "provided_by": "rabbit"})
 	}
@@ -68,7 +55,7 @@ func (s *server) enableFeature(c *call) (any, error) {
 	if _, err := c.body(); err != nil {
 		return nil, err
 	}
-	for _, f := range s.enabledFlags() {
+	for _, f := range flags {
 		if f.name == c.arg(1) || c.arg(1) == "all" {
 			return nil, nil
 		}

@@ -169,9 +169,6 @@ func (s *server) streamTracking(c *call) (any, error) {
 }
 
 func (s *server) readTracking(ctx context.Context, q *topology.Queue) (core.Tracking, error) {
-	if !s.f.RabbitMQ4() { // nothing can have been stored, and the leader may not understand the request
-		return core.Tracking{}, nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, answerMax)
 	defer cancel()
 	return front.Await(ctx, func(done func(core.Tracking, error)) {

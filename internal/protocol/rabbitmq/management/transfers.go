@@ -130,32 +130,12 @@ func (s *server) checkTransfer(c *call, component, name string, value any) error
 	if why := checkParameter(component, name, value); why != "" {
 		return bad("Validation failed\n\n" + why + "\n")
 	}
-	if s.f.Core().Cluster().Version() < unusedTLSVersion && hasUnusedTLS(value) {
-		return bad("Validation failed\n\n" + core.NeedsVersion("set TLS parameters without amqps://", unusedTLSVersion).Error() + "\n")
-	}
 	if component == shovel.Kind {
 		if err := s.checkShovel(c, name, value); err != nil {
 			return bad("Validation failed\n\n" + err.Error() + "\n")
 		}
 	}
 	return nil
-}
-
-// unusedTLSVersion is the cluster version from which every node accepts a URI with client.URI.UnusedTLS.
-const unusedTLSVersion = 16
-
-// hasUnusedTLS reports whether a decoded parameter value contains such a URI.
-func hasUnusedTLS(value any) bool {
-	switch v := value.(type) {
-	case string:
-		u, err := client.ParseURI(v)
-		return err == nil && u.UnusedTLS
-	case []any:
-		return slices.ContainsFunc(v, hasUnusedTLS)
-	case object:
-		return hasUnusedTLS([]any{v["uri"], v["src-uri"], v["dest-uri"]})
-	}
-	return false
 }
 
 // withoutCredentials removes the credentials from every URI in a decoded parameter value.

@@ -25,9 +25,6 @@ import (
 	"trine/internal/service/forward"
 )
 
-// RabbitMQ4Version is the cluster version that enables AMQP 1.0 and the stream protocol.
-const RabbitMQ4Version = 8
-
 // AddressName is the key of the AMQP address in core.NodeInfo.Addresses.
 const AddressName = "amqp"
 
@@ -176,16 +173,8 @@ func (b *Broker) Clock() func() core.Now { return b.opts.Clock }
 // FrameMax returns the size of the largest AMQP frame.
 func (b *Broker) FrameMax() int { return b.opts.FrameMax }
 
-// RabbitMQ4 reports whether the cluster has reached RabbitMQ4Version.
-func (b *Broker) RabbitMQ4() bool { return b.core.Cluster().Version() >= RabbitMQ4Version }
-
 // Version returns the RabbitMQ version that is announced to clients, which enable features by it.
-func (b *Broker) Version() string {
-	if b.RabbitMQ4() {
-		return cmp.Or(b.opts.Version, "4.3.0")
-	}
-	return cmp.Or(b.opts.Version, "4.0.5")
-}
+func (b *Broker) Version() string { return cmp.Or(b.opts.Version, "4.3.0") }
 
 // Property is a server property.
 type Property struct{ Name, Value string }

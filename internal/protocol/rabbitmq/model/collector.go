@@ -78,7 +78,7 @@ func (c *collector) schedule(name string, next remainder, run func(done func(err
 			if !c.remains(next) {
 				return
 			}
-			// Below core.ConditionsVersion, only current metadata shows that an exchange has a new binding.
+			// Current metadata avoids a deletion that would only fail its conditions.
 			c.broker.core.Cluster().Sync(func(err error) {
 				if err != nil {
 					finished(err)

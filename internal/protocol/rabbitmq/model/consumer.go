@@ -278,7 +278,7 @@ func (cs *Consumer) detach(graceful bool, done func()) {
 	cs.acceptUnwritten()
 	graceful = graceful || cs.opts.NoAck
 	switch {
-	case graceful || cs.channel.client.broker.core.Cluster().Version() < core.QueueTrackingVersion:
+	case graceful:
 	case cs.opts.Unacknowledged != nil:
 		cs.returnAll(cs.opts.Unacknowledged())
 		graceful = true

@@ -90,10 +90,6 @@ func (c *Client) deleteOwned(q *Queue, done func()) {
 			c.locked(done)()
 		})
 	}
-	if b.deletionDiscardsDeadLetters(q) {
-		b.awaitDeadLetters(q, remove)
-		return
-	}
 	remove()
 }
 

@@ -3,7 +3,6 @@ package model
 import (
 	"errors"
 
-	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -54,10 +53,6 @@ func (c *Client) checkAccess(vhost string) error {
 	b := c.broker
 	var e *wire.Error
 	switch {
-	case b.core.Cluster().Version() < protocolTraits[c.protocol].clusterVersion:
-		cause := core.NeedsVersion(protocolTraits[c.protocol].title, protocolTraits[c.protocol].clusterVersion)
-		e = notAllowed("%s %s", cause.Op, cause.Detail)
-		e.Cause = cause
 	case !b.view.HasHost(vhost):
 		e = notAllowed("vhost %s not found", vhost)
 	case !c.Auth.Gate().MayEnter(c.Auth.Principal(), vhost):

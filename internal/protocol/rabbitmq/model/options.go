@@ -58,7 +58,7 @@ type Options struct {
 }
 
 // QuorumOptions selects the behavior of RabbitMQ 4.3 for AMQP 0-9-1 consumers of quorum queues, where it differs
-// from earlier releases. It applies from RabbitMQ4Version on.
+// from earlier releases.
 type QuorumOptions struct {
 	NackIsNotFailure bool // basic.nack and basic.recover do not count toward the delivery limit
 	CancelOnTimeout  bool // a consumer timeout cancels the consumer instead of closing its channel
@@ -80,7 +80,7 @@ func (b *Broker) TracksReturns(q *Queue) bool {
 		return s.Queue != nil
 	}
 	// A classic queue that the cluster replicates by default has a Raft group too.
-	return s.Policy.Raft() && b.RabbitMQ4() && !(q.Kind == topology.Classic && reconcile.HasConfiguredPolicy(s))
+	return s.Policy.Raft() && !(q.Kind == topology.Classic && reconcile.HasConfiguredPolicy(s))
 }
 
 // FirstUser is the administrator that a new cluster creates instead of guest.

@@ -233,8 +233,6 @@ func (ch *Channel) RequeueSetAside(name string, done func(int64, error)) {
 type QueueDeletion struct {
 	Name              string
 	IfUnused, IfEmpty bool
-
-	awaitedDeadLetters bool
 }
 
 // DeleteQueue deletes a queue with its bindings, and returns the number of its ready messages. It succeeds if the
@@ -273,13 +271,6 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 			return queueInUseError(q)
 		case d.IfEmpty && info.Ready+info.Delayed+info.Forwarding > 0:
 			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' not empty", q.Name, q.VHost)
-		case hasDeadLetters(info) && !d.awaitedDeadLetters && b.deletionDiscardsDeadLetters(q):
-			d.awaitedDeadLetters = true
-			resume := op.await()
-			b.awaitDeadLetters(q, func() {
-				resume(func() error { return op.deleteQueue(d, ok) }) // the conditions may no longer hold
-			})
-			return nil
 		}
 		return op.removeQueue(q, d, info, ok)
 	})

@@ -26,8 +26,6 @@ const (
 	evictionPrefix = "amqp/mqtt/evictions/"
 	evictionFormat = evictionPrefix + "%x/%x"
 
-	// evictionVersion is the cluster version from which all nodes watch the documents.
-	evictionVersion = 13
 	// evictionBatchMax limits the documents of one metadata change.
 	evictionBatchMax = 1000
 )
@@ -69,7 +67,7 @@ func (s *Server) tryEvict(ctx context.Context, o session.Owner, reason wire.Reas
 		return nil
 	}
 	n := s.processOf(stream)
-	if n.Self || n.Reachable() || s.core.Cluster().Version() < evictionVersion {
+	if n.Self || n.Reachable() {
 		return s.askNode(ctx, stream, nodeQuestion{o.Conn, reason})
 	}
 	key := evictionKey(o)

@@ -57,9 +57,6 @@ func (p *publication) pending() bool {
 	}
 }
 
-// tracksProgress reports whether the registry can store what session.ProgressVersion has added.
-func (s *Server) tracksProgress() bool { return s.core.Cluster().Version() >= session.ProgressVersion }
-
 // publishOutbox takes the next step for the messages of a session, and returns those that need a further one.
 func (s *Server) publishOutbox(q session.Publish) (session.Unfinished, error) {
 	vhost, clientID := q.Key.Split()
@@ -180,7 +177,7 @@ func (s *Server) noteRetainedVersion(ctx context.Context, vhost string, stored [
 	messages []*mapping.Message) (unfinished session.Unfinished, err error) {
 	lacksVersion := func(m *mapping.Message) bool { return m != nil && m.Retain && m.Before == 0 && len(m.Only) == 0 }
 	first := slices.IndexFunc(messages, lacksVersion)
-	if first < 0 || !s.tracksProgress() {
+	if first < 0 {
 		return nil, nil
 	}
 	var a retained.Answer
@@ -256,15 +253,10 @@ func (a *agent) forget(id uint64, p *publication) {
 	}
 }
 
-// awaitAvailableQueues returns once the publications, which may be nil, wait only for unavailable queues. Below
-// session.ProgressVersion, it waits for all queues.
+// awaitAvailableQueues returns once the publications, which may be nil, wait only for unavailable queues.
 func (a *agent) awaitAvailableQueues(ctx context.Context, started []*publication) error {
-	var ticks <-chan time.Time
-	if a.server.tracksProgress() {
-		ticker := time.NewTicker(surveyInterval)
-		defer ticker.Stop()
-		ticks = ticker.C
-	}
+	ticker := time.NewTicker(surveyInterval)
+	defer ticker.Stop()
 	for i := 0; i < len(started); i++ {
 		if started[i] == nil {
 			continue
@@ -273,7 +265,7 @@ func (a *agent) awaitAvailableQueues(ctx context.Context, started []*publication
 		case <-started[i].finished:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-ticks:
+		case <-ticker.C:
 			var waits bool
 			if a.locked(func() { waits = slices.ContainsFunc(started[i:], a.waitsForAvailableQueue) }); !waits {
 				return nil
@@ -326,8 +318,6 @@ func (a *agent) report(stored []session.Message, started []*publication) (unfini
 				} else if p.refused && msg.Refusable() {
 					unfinished = append(unfinished, session.Progress{ID: msg.ID, Queues: p.refusing, Refused: true})
 				}
-			case !a.server.tracksProgress(): // an earlier leadership of this node has routed it
-				p.deferred, err = true, errUnavailable
 			default:
 				progress := msg.Progress()
 				if p.deferred = true; !msg.Routed() {

@@ -237,10 +237,7 @@ func (c *conn) stagePublish(m *mapping.Message, size int) error {
 	kept.ID, kept.Publisher, kept.Only = m.ID, m.Publisher, m.Only
 	tag := in.expect(&m.Publish, size)
 	if m.QoS == 2 && c.persistent() {
-		msg := session.Message{ID: m.ID, Packet: packet, NoLocal: m.Publisher != "", Queues: m.Only}
-		if c.server.tracksProgress() {
-			msg.PacketID = m.PacketID
-		}
+		msg := session.Message{ID: m.ID, Packet: packet, NoLocal: m.Publisher != "", Queues: m.Only, PacketID: m.PacketID}
 		if c.state.repeats[m.PacketID] == m.ID { // the refused attempt may still be in the outbox
 			msg.ID, msg.Repeats = randomID(), m.ID
 		}

@@ -145,7 +145,7 @@ func (c *conn) mergeRejections(rejected []session.Rejection) {
 
 // noteRefusal implements model.PublisherOptions.OnRefusal.
 func (c *conn) noteRefusal(tag uint64, q *model.Queue) {
-	if in := c.inbound; in.ack(tag).outboxID != 0 && c.server.tracksProgress() {
+	if in := c.inbound; in.ack(tag).outboxID != 0 {
 		if in.refusing == nil {
 			in.refusing = map[uint64][]string{}
 		}
@@ -186,7 +186,7 @@ func (c *conn) commitProgressIfDue(now core.Time) core.Time {
 	if in.progressAt = 0; c.stage != connected || !slices.ContainsFunc(in.acks[in.head:], unrecorded) {
 		return 0
 	}
-	if in.firstTag < in.progressTag && c.server.tracksProgress() {
+	if in.firstTag < in.progressTag {
 		in.progressDue = true
 		c.afterCommit(func() {})
 	}
@@ -197,7 +197,7 @@ func (c *conn) commitProgressIfDue(now core.Time) core.Time {
 // progress returns session.Request.Progress. Only the final request has it unless commitProgressIfDue has asked for it.
 func (c *conn) progress(final bool) (all []session.Progress) {
 	in := c.inbound
-	if in.empty() || !final && !in.progressDue || !c.server.tracksProgress() {
+	if in.empty() || !final && !in.progressDue {
 		return nil
 	}
 	in.progressDue = false
@@ -234,7 +234,7 @@ func (c *conn) reserve(offset core.Offset) bool {
 	case r.from <= offset && offset < r.to:
 		r.next = offset + 1
 		return true
-	case r.size == 0 && (!c.persistent() || !c.server.tracksProgress()):
+	case r.size == 0 && !c.persistent():
 		return true
 	}
 	if r.next, r.size = offset, max(2*core.Offset(c.window), reservationMin); !r.waiting {

@@ -168,7 +168,7 @@ func (c *conn) reserveCopies(ctx context.Context, page []*mapping.Message, first
 	switch {
 	case size <= sharedPayloadMin:
 		return memory.Reservation{}, nil
-	case size > retainedReadBytes && first && c.server.tracksProgress():
+	case size > retainedReadBytes && first:
 		return memory.Reservation{}, errLargePage
 	}
 	return c.Broker().Budget().Account().Reserve(ctx, memory.Conversion, size, size)
@@ -178,7 +178,7 @@ func (c *conn) reserveCopies(ctx context.Context, page []*mapping.Message, first
 // the filters whose messages must be sent directly instead. That is so if they are large or would count toward the queue's
 // limits, or if the queue is out of disk space, because waiting for it would keep the client from freeing it.
 func (c *conn) replayQueued(ctx context.Context, q *model.Queue, filters []string) (remaining []string, err error) {
-	if q != nil && c.server.tracksProgress() && c.server.limited(q) {
+	if q != nil && c.server.limited(q) {
 		return filters, nil
 	}
 	for ; len(filters) > 0 && q != nil; filters = filters[1:] {

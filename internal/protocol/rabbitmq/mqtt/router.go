@@ -13,15 +13,10 @@ import (
 // slabs provide the memory of records. They are shared, because most connections publish rarely.
 var slabs = sync.Pool{New: func() any { return new(message.Slab) }}
 
-// sparkplugVersion is the cluster version from which every node can deliver a message with the keys of mqtt.sparkplug.
-const sparkplugVersion = 14
-
-func (s *Server) sparkplugKeys() bool {
-	return s.settings.Sparkplug && s.core.Cluster().Version() >= sparkplugVersion
-}
-
 // RoutingKey returns the routing key of a topic or filter. Topic permissions apply to it.
-func (s *Server) RoutingKey(topic string) string { return topickey.Routing(topic, s.sparkplugKeys()) }
+func (s *Server) RoutingKey(topic string) string {
+	return topickey.Routing(topic, s.settings.Sparkplug)
+}
 
 // router passes MQTT messages to a model.Publisher. It keeps its memory between them.
 type router struct {
@@ -31,7 +26,7 @@ type router struct {
 
 // setTopic prepares r.message for Publisher.Authorize, and for route.
 func (r *router) setTopic(s *Server, topic string) {
-	r.key = topickey.AppendRouting(r.key[:0], topic, s.sparkplugKeys())
+	r.key = topickey.AppendRouting(r.key[:0], topic, s.settings.Sparkplug)
 	r.message = model.Message{Exchange: s.exchange, Key: r.key}
 }
 

@@ -76,9 +76,7 @@ func New(b *model.Broker, disk front.LocalStore, config settings.MQTT) *Server {
 		clock: b.Clock(), log: b.Log().With("front", "mqtt"), outboxes: make(chan struct{}, outboxesMax),
 		conns: map[uint64]*conn{}, agents: map[string]*agent{}, retained: map[core.StreamID]*host.Hosts{}}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	if s.view.SetMQTTExchange(config.Exchange); config.Sparkplug && !s.sparkplugKeys() {
-		s.log.Warn("mqtt.sparkplug has no effect until the cluster version is raised", "required_version", sparkplugVersion)
-	}
+	s.view.SetMQTTExchange(config.Exchange)
 	s.nodes.self.Store(randomID())
 	s.evictions.stored, s.evictions.pending = map[session.Owner]bool{}, map[string][]byte{}
 	s.registry = s.newRegistry()

@@ -68,10 +68,8 @@ func (c *conn) loadState(a *session.Answer) {
 	for _, r := range a.State.Repeats {
 		st.addRepeat(r)
 	}
-	if c.server.tracksProgress() {
-		st.inherited = maps.Clone(st.received)
-		c.setEarlier(a.Outbox, a.Rejected)
-	}
+	st.inherited = maps.Clone(st.received)
+	c.setEarlier(a.Outbox, a.Rejected)
 }
 
 // resetState forgets the packets of a session that cannot be resumed.

@@ -232,7 +232,7 @@ func (c *conn) subscribe(ctx context.Context, op *subscribing) (err error) {
 	if err == nil {
 		unqueued, err = c.replayQueued(ctx, q, op.replays)
 	}
-	if err == nil && len(unqueued) > 0 && q != nil && c.server.tracksProgress() {
+	if err == nil && len(unqueued) > 0 && q != nil {
 		unqueued, err = nil, c.replayPaged(ctx, unqueued, op.queued)
 	}
 	if err != nil {

@@ -23,10 +23,6 @@ const (
 	reconnectDelayMin     = 100 * time.Millisecond
 )
 
-// localShovelVersion is the cluster version from which all nodes know the protocol local, src-consumer-name and
-// src-delete-after-duration.
-const localShovelVersion = 16
-
 // ErrAMQP10 is returned for a shovel with an AMQP 1.0 source or destination.
 var ErrAMQP10 = errors.New("AMQP 1.0 is not supported: src-protocol and dest-protocol must be amqp091 or local")
 
@@ -101,16 +97,8 @@ func Parse(name string, value any) (*Definition, error) {
 
 // CheckVersion returns an error if some nodes of a cluster with this version might be unable to run the shovel.
 func (d *Definition) CheckVersion(version int) error {
-	switch {
-	case d.unroutable != "" && version < core.SafeDefaultsVersion:
+	if d.unroutable != "" && version < core.SafeDefaultsVersion {
 		return core.NeedsVersion("set dest-unroutable", core.SafeDefaultsVersion)
-	case version >= localShovelVersion:
-	case d.Source.protocol == "local" || d.Dest.protocol == "local":
-		return core.NeedsVersion("use the protocol local", localShovelVersion)
-	case d.consumerName != nil:
-		return core.NeedsVersion("set src-consumer-name", localShovelVersion)
-	case d.lifetime != 0:
-		return core.NeedsVersion("set src-delete-after-duration", localShovelVersion)
 	}
 	return nil
 }

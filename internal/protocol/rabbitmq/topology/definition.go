@@ -8,7 +8,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/util/pcre"
 )
 
@@ -198,22 +197,19 @@ func SetPolicy(c front.Cluster, tx *front.Tx, p Policy) error {
 	if problem := p.minZonesProblem(c); problem != "" {
 		return &core.Error{Op: "set policy", Name: p.Name, Kind: core.Invalid, Detail: "trine-min-zones: " + problem}
 	}
-	if p.Definition.tiering() != (core.Tiering{}) && c.Version() < core.TierVersion {
-		return core.NeedsVersion("set policy with remote-storage", core.TierVersion)
-	}
-	return putPolicy(c, tx, "set policy", PolicyKey(p.VHost, p.Name), p)
+	return putPolicy(tx, "set policy", PolicyKey(p.VHost, p.Name), p)
 }
 
 // SetOperatorPolicy puts a policy that bounds the others.
 func SetOperatorPolicy(c front.Cluster, tx *front.Tx, p Policy) error {
-	return putPolicy(c, tx, "set operator policy", OperatorKey(p.VHost, p.Name), p)
+	return putPolicy(tx, "set operator policy", OperatorKey(p.VHost, p.Name), p)
 }
 
-func putPolicy(c front.Cluster, tx *front.Tx, op, key string, p Policy) error {
+func putPolicy(tx *front.Tx, op, key string, p Policy) error {
 	value, err := json.Marshal(p)
 	if err != nil {
 		return &core.Error{Op: op, Name: p.Name, Kind: core.Invalid, Err: err}
 	}
 	tx.Overwrite(core.Change{Key: key, Value: value})
-	return interop.CheckPolicyVersion(c.Version(), key, value)
+	return nil
 }

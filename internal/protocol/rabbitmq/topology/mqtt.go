@@ -16,9 +16,6 @@ const (
 // version on, it has no effect.
 const MQTTQueueLength = 1_000_000
 
-// mqttLengthVersion is the cluster version from which a policy can raise that limit. An older node would lower it again.
-const mqttLengthVersion = 15
-
 func isMQTTQueue(name string) bool {
 	return strings.HasPrefix(name, MQTTSessionPrefix) || strings.HasPrefix(name, MQTTSharedPrefix)
 }
@@ -31,7 +28,7 @@ func (e *Effective) maxLength(l Label) int64 {
 	if builtIn && e.version >= core.SafeDefaultsVersion {
 		return least(-1, e.MaxLength)
 	}
-	if builtIn && e.version >= mqttLengthVersion && e.user != nil && e.user.Definition.MaxLength != nil {
+	if builtIn && e.user != nil && e.user.Definition.MaxLength != nil {
 		return *e.MaxLength
 	}
 	return least(declared, e.MaxLength)

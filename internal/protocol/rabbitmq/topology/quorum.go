@@ -11,9 +11,6 @@ var RetryTypes = []string{"disabled", "all", "failed", "returned"}
 // quorumOptions returns the options of a quorum queue with the given arguments. They are zero until the cluster
 // version permits them.
 func (e *Effective) quorumOptions(args wire.Table) core.QueueOptions {
-	if e.version < core.QueueTrackingVersion {
-		return core.QueueOptions{}
-	}
 	return core.QueueOptions{StrictPriorities: true, TrackReturns: true, Retry: e.retryDelay(args),
 		DisconnectedMs: max(least(args.Int("x-consumer-disconnected-timeout", -1), e.DisconnectedTimeout), 0)}
 }

@@ -88,7 +88,7 @@ func (e *Effective) SetReplication(c front.Cluster, d *core.Definition, l Label)
 	if d.Policy, d.At = e.Copies(l); e.classicReplicas(l) > 0 {
 		mode, d.Policy = reconcile.Initial(c, mode, d.Policy)
 	}
-	d.Labels = mode.Labels(c, d.Labels)
+	d.Labels = mode.Labels(d.Labels)
 }
 
 // listsNodes reports whether the policy determines the nodes of a queue.

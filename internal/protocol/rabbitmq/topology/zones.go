@@ -22,7 +22,7 @@ func (p *Policy) minZonesProblem(cluster front.Cluster) string {
 	if want < 2 {
 		return ""
 	}
-	if err := core.LayoutOf(nodes).CheckMinZones(want, cluster.Version()); err != nil {
+	if err := core.LayoutOf(nodes).CheckMinZones(want); err != nil {
 		return err.Detail
 	}
 	switch {

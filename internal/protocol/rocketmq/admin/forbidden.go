@@ -14,9 +14,6 @@ import (
 // A document "rocket/forbidden/GROUP/TOPIC" forbids a consumer group to read a topic.
 const forbiddenPrefix = "rocket/forbidden/"
 
-// groupDocumentsVersion is the cluster version from which all nodes know forbiddenPrefix and recordedPrefix.
-const groupDocumentsVersion = 16
-
 func forbiddenKey(group, topic string) string {
 	return forbiddenPrefix + url.PathEscape(group) + "/" + url.PathEscape(topic)
 }
@@ -96,8 +93,6 @@ func (s *Service) groupForbidden(c *remoting.Conn, _ string, _ core.Now) {
 		})
 	case c.Cmd.Bool("readable"):
 		front.UpdateOnLoop(cluster, front.Applying(core.Change{Key: key}), func(err error) { reply(true, err) })
-	case cluster.Version() < groupDocumentsVersion:
-		c.Outcome(a, core.NeedsVersion("forbid a group to read a topic", groupDocumentsVersion))
 	default:
 		front.UpdateOnLoop(cluster, front.Applying(core.Change{Key: key, Value: []byte("{}")}), func(err error) { reply(false, err) })
 	}

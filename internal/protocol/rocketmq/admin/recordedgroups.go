@@ -18,9 +18,6 @@ const recordedMax = 10_000
 // automatically. It does not wait for the result. After a failure, the next call tries again.
 func (s *Service) RecordGroup(name string) {
 	gs, cluster := s.groups, s.core.Cluster()
-	if cluster.Version() < groupDocumentsVersion {
-		return
-	}
 	gs.mu.Lock()
 	if _, known := gs.recorded[name]; known || gs.at[name] != nil || len(gs.recorded) >= recordedMax {
 		gs.mu.Unlock()

@@ -22,9 +22,6 @@ import (
 	"trine/internal/util/memory"
 )
 
-// clusterVersion is the first one in which every node can lead a state stream.
-const clusterVersion = 4
-
 // Options are what a Service needs of the broker around it.
 type Options struct {
 	Account  *memory.Account
@@ -94,8 +91,6 @@ func (s *Service) after(d core.Time, do func()) {
 func (s *Service) parent(c *remoting.Conn, name string) *topology.Topic {
 	t := s.o.View.Topic([]byte(name))
 	switch {
-	case s.core.Cluster().Version() < clusterVersion:
-		c.Fail(wire.NotSupported, core.NeedsVersion("read lite topics", clusterVersion).Error())
 	case t != nil && t.MessageType() == topology.TypeLite:
 		return t
 	case c.AfterSync():
@@ -188,7 +183,7 @@ func (s *Service) ask(topic string, q dispatch.Request, done func(*dispatch.Answ
 // Sent is told of messages to a topic of type LITE. Its index starts with the first one: queues that are scanned late are
 // scanned side by side, which would reorder a lite topic that has changed its queue.
 func (s *Service) Sent(topic string) {
-	if s.core.Streams().Lookup(interop.LiteState+topic) == nil && s.core.Cluster().Version() >= clusterVersion && !s.creating.Swap(true) {
+	if s.core.Streams().Lookup(interop.LiteState+topic) == nil && !s.creating.Swap(true) {
 		s.o.View.EnsureLiteState(topic, func(error) { s.creating.Store(false) }) // if it fails, the next message tries again
 	}
 }

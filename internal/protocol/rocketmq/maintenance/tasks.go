@@ -128,7 +128,7 @@ func (t *Tasks) restoreWritePermission(names []string) {
 // because a broker specifies all nodes of its queues.
 func (t *Tasks) repairZones(core.Now) {
 	next, cluster, view := zoneCheckInterval, t.Node.Cluster(), t.Node.View
-	if cluster.Version() >= core.ZonesVersion && core.LayoutOf(cluster.Nodes()).Zones() > 1 {
+	if core.LayoutOf(cluster.Nodes()).Zones() > 1 {
 		for _, g := range view.Groups() {
 			if !t.Routes.RoutedHere(g) || len(view.ZoneRepairs(g)) == 0 {
 				continue

@@ -11,9 +11,6 @@ import (
 	"trine/internal/protocol/rocketmq/topology"
 )
 
-// fixedPortsVersion is the first cluster version whose nodes can listen on the fixed port of their own group.
-const fixedPortsVersion = 17
-
 // Address returns this node's address for a group. local is the address that the client connected to.
 func (gs *Groups) Address(g *topology.Group, local string) (string, bool) {
 	nodes := gs.core.Cluster().Nodes()
@@ -23,8 +20,8 @@ func (gs *Groups) Address(g *topology.Group, local string) (string, bool) {
 // address returns the address of node n for a group. Its port identifies the group.
 func (gs *Groups) address(g *topology.Group, n *core.NodeInfo, nodes []core.NodeInfo, local string) (string, bool) {
 	offset := gs.fixedOffset(g)
-	if g.Home == n.Node && !usesFixedPort(n, nodes) {
-		offset = 0
+	if g.Home == n.Node && !sharesAddress(n, nodes) {
+		offset = 0 // existing firewalls allow the broker port
 	}
 	return addressAt(n, offset, local)
 }
@@ -62,20 +59,11 @@ func sharesAddress(n *core.NodeInfo, nodes []core.NodeInfo) bool {
 	}))
 }
 
-// usesFixedPort reports whether a node's own group is advertised with its fixed port. Nodes with separate addresses keep
-// the broker port, which existing firewalls allow. So do all nodes at an address while one of them runs an older release,
-// because that node does not open the fixed ports.
-func usesFixedPort(n *core.NodeInfo, nodes []core.NodeInfo) bool {
-	return sharesAddress(n, nodes) && !slices.ContainsFunc(nodes, func(other core.NodeInfo) bool {
-		return other.Newest < fixedPortsVersion && other.Addresses[topology.AddressName] == n.Addresses[topology.AddressName]
-	})
-}
-
 // ServesOnFixedPort reports whether routes send a group's clients to its fixed port on this node.
 func (gs *Groups) ServesOnFixedPort(g *topology.Group) bool {
 	nodes := gs.core.Cluster().Nodes()
 	n, _ := gs.speaker(g, nodes)
-	return n != nil && n.Self && (g.Home != n.Node || usesFixedPort(n, nodes))
+	return n != nil && n.Self && (g.Home != n.Node || sharesAddress(n, nodes))
 }
 
 // BrokerPortIsAmbiguous reports whether routes may send the clients of other nodes' groups to this node's broker port.

@@ -54,12 +54,10 @@ func parseOrder(r *core.Record) (order commitOrder, found bool) {
 	return order, false
 }
 
-// withOrder returns r with an orderHeader, if all nodes obey it.
+// withOrder returns r with an orderHeader.
 func (s *Store) withOrder(r core.Record, order commitOrder) core.Record {
-	if s.node.Cluster().Version() >= core.OffsetResetsVersion {
-		value := binary.AppendUvarint(append(make([]byte, 0, 8), order.flags), order.generation)
-		r.Headers = append(r.Headers, core.Header{Key: orderHeader, Value: binary.AppendUvarint(value, uint64(order.asOf))})
-	}
+	value := binary.AppendUvarint(append(make([]byte, 0, 8), order.flags), order.generation)
+	r.Headers = append(r.Headers, core.Header{Key: orderHeader, Value: binary.AppendUvarint(value, uint64(order.asOf))})
 	return r
 }
 

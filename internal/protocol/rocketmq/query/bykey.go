@@ -124,7 +124,7 @@ func (s *search) findRange(stream *core.Stream) {
 // findFirst finds the first message on disk that is recent enough. Scanning the bucket would be too expensive.
 func (s *search) findFirst(stream *core.Stream, done func(core.Found, error)) {
 	kind, slavesOnly := core.FindLocalStart, s.Available.SlavesOnly(stream)
-	if slavesOnly || s.Node.Cluster().Version() < core.TierVersion {
+	if slavesOnly {
 		kind = core.FindStart
 	}
 	s.Store.Find(stream, core.Find{Kind: kind}, func(start core.Found, err error) {

@@ -172,9 +172,5 @@ func (r *Replicator) TakeOver(ctx context.Context, l monitor.Link, promoted bool
 		clamped, known := ends.Clamp(ctx, k.Stream, offset)
 		return clamped, known && clamped < offset
 	})
-	unchecked, err := ends.Unchecked(r.Node.Core)
-	if err == nil && len(unchecked) > 0 && r.Node.Cluster().Version() < core.LossesVersion { // otherwise, package position corrects them
-		r.Node.Log.Warn("queues are unavailable; consumer offsets may be beyond their ends", "streams", unchecked)
-	}
-	return cmp.Or(commitErr, err)
+	return cmp.Or(commitErr, ends.ErrIfLed(r.Node.Core)) // package position corrects the offsets of unavailable queues
 }

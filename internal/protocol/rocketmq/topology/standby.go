@@ -71,7 +71,7 @@ func (v *View) AdoptBrokers(selects func(topic string) bool) (changes []core.Cha
 				f.Set("index", index)
 				f.Set("nodes", []core.NodeID{s.Members[0].Node})
 			}
-			interop.PlaceBroker(f, name, s.Policy, !uncopied && v.core.Cluster().Version() >= core.PlannedReplicasVersion, nodes)
+			interop.PlaceBroker(f, name, s.Policy, !uncopied, nodes)
 		})
 		changes = append(changes, core.Change{Key: groupPrefix + name, Value: value, Expect: cmp.Or(old.Revision, core.NoRevision)})
 	}

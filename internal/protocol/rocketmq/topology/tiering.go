@@ -37,8 +37,6 @@ func (v *View) updateTiering(topic string, d *TopicDoc, previous core.Tiering) e
 	t, why := d.tiering(), ""
 	d.RemoteHistory = t.Upload || d.RemoteHistory && !t.Discard
 	switch {
-	case t != core.Tiering{} && v.core.Cluster().Version() < core.TierVersion:
-		why = core.NeedsVersion(op, core.TierVersion).Detail
 	case t.Upload && !previous.Upload && !v.HasBucket:
 		why = "this node has no bucket; set --tier-url on every node"
 	case t.Upload && (Internal(topic) || strings.HasPrefix(topic, RetryPrefix)):

@@ -248,7 +248,7 @@ func (v *View) apply(tx *front.Tx, d *TopicDoc, c *Change, w Wish, next *uint32)
 func (v *View) queueDefinition(topic string, d *TopicDoc, g *Group, id int) core.Definition {
 	if topic == TimerTopic { // a queue in which messages expire
 		return core.Definition{Name: streamName(topic, g.Name, id), Policy: g.timerPolicy(),
-			Labels: g.mode(topic).Labels(v.core.Cluster(), nil),
+			Labels: g.mode(topic).Labels(nil),
 			Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, ForwardTo: []byte("{}"),
 				ForwardRetry: true}}
 	}
@@ -258,7 +258,7 @@ func (v *View) queueDefinition(topic string, d *TopicDoc, g *Group, id int) core
 		mode, policy = reconcile.Initial(v.core.Cluster(), mode, policy)
 	}
 	return core.Definition{Name: streamName(topic, g.Name, id), Policy: policy, Keep: keep,
-		At: g.Places(v.core.Cluster().Nodes()), Labels: mode.Labels(v.core.Cluster(), nil)}
+		At: g.Places(v.core.Cluster().Nodes()), Labels: mode.Labels(nil)}
 }
 
 // Everywhere wishes the same of every group that takes writes at present: one whose
@@ -303,7 +303,7 @@ func (v *View) convertGroup(name string, alter func(d *GroupDoc), done func(erro
 			return err
 		}
 		if cluster := v.core.Cluster(); g.Policy().MinZones > v.Group(name).MinZones {
-			if err := core.LayoutOf(cluster.Nodes()).CheckMinZones(g.MinZones, cluster.Version()); err != nil {
+			if err := core.LayoutOf(cluster.Nodes()).CheckMinZones(g.MinZones); err != nil {
 				return err
 			}
 		}
@@ -322,7 +322,7 @@ func (v *View) convertGroup(name string, alter func(d *GroupDoc), done func(erro
 // AlterGroup changes a group's document, which may not be there yet. To change the mode, use SetGroup.
 func (v *View) AlterGroup(name string, alter func(d *GroupDoc), done func(error)) {
 	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
-		keepsDefault := v.Group(name).HasDefaultMode && v.core.Cluster().Version() >= core.DefaultReplicasVersion
+		keepsDefault := v.Group(name).HasDefaultMode
 		v.changeGroup(tx, name, func(d *GroupDoc) {
 			alter(d)
 			if keepsDefault {

@@ -87,7 +87,7 @@ func (s *Service) saveCheckpoint(c *checker, now core.Now) {
 	op := offsets.RecordIn(c.opHistory, []byte(offsets.TransactionReader), c.opQueue, firstOp)
 	half := offsets.RecordIn(c.halfHistory, []byte(offsets.TransactionReader), c.halfQueue, firstHalf)
 	s.mu.Unlock()
-	if len(snap.open) > 0 && len(snap.open) <= snapshotOpenMax && s.Node.Cluster().Version() >= core.CompactStateVersion {
+	if len(snap.open) > 0 && len(snap.open) <= snapshotOpenMax {
 		snap.disk = s.Node.Core.Self().Disk
 		slices.Sort(snap.open)
 		half.Headers = append(half.Headers, core.Header{Key: offsets.SnapshotHeader, Value: codec.Append(nil, snap.fields)})

@@ -13,8 +13,6 @@ type World struct {
 	Topics    Topics
 	Assignors []string // see Check
 	Settings
-
-	AssignmentEpochs bool // records may contain assignment epochs
 }
 
 // Settings are those of one group.
@@ -140,9 +138,7 @@ func (c *Change) Reconcile(id string, owned *assign.Set, changed bool) *Member {
 	m := c.g.Member(id)
 	if next := c.next(m, owned, changed); !m.placed || !m.stands(next) {
 		state := next.withoutEpochs()
-		if c.w.AssignmentEpochs {
-			state.inheritEpochs(m)
-		}
+		state.inheritEpochs(m)
 		c.put(aboutState, id, stateValue(c.g.kind, &state))
 	}
 	return c.g.Member(id)

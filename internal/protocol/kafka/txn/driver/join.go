@@ -13,9 +13,6 @@ import (
 	"trine/internal/protocol/kafka/txn"
 )
 
-// behindFrom is the cluster version from which on every coordinator looks for transactions that began without a record.
-const behindFrom = 4
-
 // JoinRoundsMax is how often a request may call Join, if markers keep arriving between that and its append.
 const JoinRoundsMax = 5
 
@@ -23,7 +20,6 @@ const JoinRoundsMax = 5
 // version 2 of transactions they join now, before they must have. done is called once, under no lock, with a code
 // for all of them, or one for each.
 func (d *Desk) Join(id string, q *txn.Add, done func(txn.Answer)) {
-	q.Behind = q.Behind && d.cfg.Core.Cluster().Version() >= behindFrom
 	var what any = q
 	if q.Version < 2 {
 		if !d.cfg.Verifies() {

@@ -18,10 +18,6 @@ const (
 	OutboxBytesMax = 64 << 20
 )
 
-// ProgressVersion is the cluster version from which all nodes know Progress, Rejection, Inspect, and the fields of State
-// from ReservedFrom on. An older node would drop them.
-const ProgressVersion = 14
-
 // NeverExpires is the expiry interval of a session that does not expire.
 const NeverExpires = 1<<32 - 1
 
@@ -171,7 +167,7 @@ type Message struct {
 	NoLocal bool // the session may have a subscription that must not receive it
 
 	Owner    Owner  // the connection that publishes a QoS 2 message; the registry sets it
-	PacketID uint16 // of a QoS 2 message; 0 before ProgressVersion
+	PacketID uint16 // of a QoS 2 message; 0 in records of earlier releases
 	Repeats  uint64 // the ID of a refused message that this one repeats, or 0; subscribers see that ID
 
 	Before   int64    // see Progress; it is stored only there

@@ -17,7 +17,7 @@ const (
 	kindSeek
 	kindForget
 	kindSum
-	kindImport // requires core.LinksVersion
+	kindImport
 )
 
 // Key names a queue: a stream as one group consumes it.

@@ -1,4 +1,4 @@
-package catalog
+package planner
 
 import (
 	"slices"
@@ -9,27 +9,14 @@ import (
 // A stream's second member is the successor: it takes over when the preferred leader fails. If the
 // streams of each leader have different successors, all survivors share the load of a failed node.
 
-// successorWeight is how many replicas one stream with the same leader and successor counts for when
-// a stream is placed. Totals alone would repeat the same few pairs.
-const successorWeight = 4
-
-// chooseSuccessor moves the follower that least often succeeds ms[0] to the second position.
-func (c *Catalog) chooseSuccessor(ms []core.Member) {
-	for i := 2; i < len(ms); i++ {
-		if counts := c.nodes[ms[0].Node].successors; counts[ms[i].Node] < counts[ms[1].Node] {
-			ms[1], ms[i] = ms[i], ms[1]
-		}
-	}
-}
-
 // succeeds returns how many of a leader's streams another node takes over, including planned moves.
 func (p *planner) succeeds(leader, successor core.NodeID) int {
-	return p.nodes[leader].successors[successor] + p.takeovers[[2]core.NodeID{leader, successor}]
+	return p.Successions(leader, successor) + p.takeovers[[2]core.NodeID{leader, successor}]
 }
 
 // countTakeover adds n to the count for a stream on the nodes at.
-func (p *planner) countTakeover(st *stream, at []core.NodeID, n int) {
-	if len(at) > 1 && st.elects() {
+func (p *planner) countTakeover(st *core.Stream, at []core.NodeID, n int) {
+	if len(at) > 1 && st.Elects() {
 		p.takeovers[[2]core.NodeID{at[0], at[1]}] += n
 	}
 }
@@ -37,9 +24,9 @@ func (p *planner) countTakeover(st *stream, at []core.NodeID, n int) {
 // evenSuccessors plans steps that each give a stream a successor that its leader uses less. It reorders
 // members where that helps. Only a larger difference is worth copying data.
 func (p *planner) evenSuccessors(ids []core.NodeID) {
-	partners := map[[2]core.NodeID]map[string]*stream{}
-	reorder := func(st *stream, _, to core.NodeID) bool { return p.reorder(st, to) }
-	swap := func(st *stream, from, to core.NodeID) bool { return p.swap(st, from, to, partners) }
+	partners := map[[2]core.NodeID]map[string]*core.Stream{}
+	reorder := func(st *core.Stream, _, to core.NodeID) bool { return p.reorder(st, to) }
+	swap := func(st *core.Stream, from, to core.NodeID) bool { return p.swap(st, from, to, partners) }
 	p.moveSuccessors(ids, func(int) int { return 2 }, false, reorder)
 	p.moveSuccessors(ids, func(most int) int { return 2 + most/4 }, true, swap)
 }
@@ -53,10 +40,10 @@ func (p *planner) moveSuccessors(ids []core.NodeID, margin func(most int) int, c
 		}
 		led, counts := map[core.NodeID][]hosted{}, map[core.NodeID]int{}
 		for _, h := range p.streamsPreferring(leader) {
-			if len(h.Members) > 1 && h.elects() && len(h.At) < 2 {
+			if len(h.Members) > 1 && h.Elects() && len(h.At) < 2 {
 				successor := h.Members[1].Node
 				if copies {
-					h.closed = p.closedZones(h.stream, successor)
+					h.closed = p.closedZones(h.Stream, successor)
 				}
 				led[successor] = append(led[successor], h)
 			}
@@ -69,19 +56,19 @@ func (p *planner) moveSuccessors(ids []core.NodeID, margin func(most int) int, c
 			moved = pairs(others, counts, func(from, to core.NodeID) bool {
 				zone := p.zoneOf(to)
 				return counts[from]-counts[to] >= margin(counts[from]) &&
-					slices.ContainsFunc(led[from], func(h hosted) bool { return h.closed&zone == 0 && move(h.stream, from, to) })
+					slices.ContainsFunc(led[from], func(h hosted) bool { return h.closed&zone == 0 && move(h.Stream, from, to) })
 			})
 		}
 	}
 }
 
 // reorder plans to make another member the successor.
-func (p *planner) reorder(st *stream, to core.NodeID) bool {
-	i := st.memberOn(to)
-	if i < 2 || !p.settled(st) || !p.avoidsPenalties(st, nodesOf(st.Members)) {
+func (p *planner) reorder(st *core.Stream, to core.NodeID) bool {
+	i := st.MemberOn(to)
+	if i < 2 || !p.settled(st) || !p.avoidsPenalties(st, core.NodesOf(st.Members)) {
 		return false
 	}
-	at := nodesOf(st.Members)
+	at := core.NodesOf(st.Members)
 	at[1], at[i] = at[i], at[1]
 	p.move(st, at)
 	return true
@@ -89,7 +76,7 @@ func (p *planner) reorder(st *stream, to core.NodeID) bool {
 
 // swap plans to move a stream's successor to another node, and a follower of a second stream in the
 // opposite direction, so that both nodes keep their number of replicas. It caches its search in partners.
-func (p *planner) swap(st *stream, from, to core.NodeID, partners map[[2]core.NodeID]map[string]*stream) bool {
+func (p *planner) swap(st *core.Stream, from, to core.NodeID, partners map[[2]core.NodeID]map[string]*core.Stream) bool {
 	if p.Most-len(p.moves) < 2 {
 		p.waits = true
 		return false
@@ -102,7 +89,7 @@ func (p *planner) swap(st *stream, from, to core.NodeID, partners map[[2]core.No
 		partners[key] = p.partners(to, from)
 	}
 	// Earlier steps of this plan may have outdated what is cached.
-	topic := topicOf(&st.Definition)
+	topic := core.TopicOf(&st.Definition)
 	partner := partners[key][topic]
 	if partner == nil || !p.mayPartner(partner, to, from) {
 		partner = partners[key][""]
@@ -120,32 +107,32 @@ func (p *planner) swap(st *stream, from, to core.NodeID, partners map[[2]core.No
 
 // partners returns, by topic, a stream for which mayPartner is true. The one under "" does not make
 // its topic less even either.
-func (p *planner) partners(from, to core.NodeID) map[string]*stream {
-	found := map[string]*stream{}
+func (p *planner) partners(from, to core.NodeID) map[string]*core.Stream {
+	found := map[string]*core.Stream{}
 	for _, h := range p.streamsOn(from) {
-		topic := topicOf(&h.Definition)
-		neutral := found[""] == nil && p.keepsTopicEven(h.stream, from, to)
-		if !neutral && found[topic] != nil || !p.mayPartner(h.stream, from, to) {
+		topic := core.TopicOf(&h.Definition)
+		neutral := found[""] == nil && p.keepsTopicEven(h.Stream, from, to)
+		if !neutral && found[topic] != nil || !p.mayPartner(h.Stream, from, to) {
 			continue
 		}
-		if found[topic] = h.stream; neutral {
-			found[""] = h.stream
+		if found[topic] = h.Stream; neutral {
+			found[""] = h.Stream
 		}
 	}
 	return found
 }
 
 // mayPartner reports whether a stream's follower can move between two nodes without making successors less even.
-func (p *planner) mayPartner(st *stream, from, to core.NodeID) bool {
-	i, leader := st.memberOn(from), st.Members[0].Node
-	if i == 0 || i == 1 && st.elects() && p.succeeds(leader, from) <= p.succeeds(leader, to) {
+func (p *planner) mayPartner(st *core.Stream, from, to core.NodeID) bool {
+	i, leader := st.MemberOn(from), st.Members[0].Node
+	if i == 0 || i == 1 && st.Elects() && p.succeeds(leader, from) <= p.succeeds(leader, to) {
 		return false
 	}
 	return p.replaceable(st, from, to)
 }
 
 // keepsTopicEven reports whether moving a replica leaves the stream's topic at least as evenly spread.
-func (p *planner) keepsTopicEven(st *stream, from, to core.NodeID) bool {
-	has := p.topics.of(p.Catalog, &st.Definition).replicas
+func (p *planner) keepsTopicEven(st *core.Stream, from, to core.NodeID) bool {
+	has := p.spreadOf(st).Replicas
 	return has == nil || has[from] > has[to]
 }

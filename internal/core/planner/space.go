@@ -1,4 +1,4 @@
-package catalog
+package planner
 
 import (
 	"fmt"
@@ -50,9 +50,9 @@ func keepFigure(o, old *core.RepairObstacle) {
 }
 
 // sizeOf returns the size of a stream's largest replica, and whether an in-sync one has reported its size.
-func (p *planner) sizeOf(st *stream) (size int64, known bool) {
+func (p *planner) sizeOf(st *core.Stream) (size int64, known bool) {
 	for _, m := range st.Members {
-		if u := p.Usage[m.Node]; u != nil && p.bound(m.Disk) {
+		if u := p.Usage[m.Node]; u != nil && p.Current(m.Disk) {
 			size, known = max(size, u.Of(st.ID).Bytes), known || m.InSync
 		}
 	}
@@ -70,9 +70,9 @@ func (p *planner) spaceOn(id core.NodeID) *nodeSpace {
 	}
 	s := &nodeSpace{room: u.Free - u.Reserved, headroom: u.Headroom()}
 	disk := p.nodes[id].Disk
-	for _, stream := range p.on[disk].list() {
+	for _, stream := range p.StreamsOn(disk) {
 		// A replica that is complete now may not have been so when the node reported.
-		if st := p.streams[stream]; !st.inSync(disk) || st.IsPartial(disk) || st.Revision > p.UsageAt {
+		if st := p.Stream(stream); !st.Members[st.MemberOn(id)].InSync || st.IsPartial(disk) || st.Revision > p.UsageAt {
 			size, _ := p.sizeOf(st)
 			stored := u.Of(stream)
 			s.room -= max(size-stored.Bytes-stored.Fetched, 0)
@@ -84,13 +84,13 @@ func (p *planner) spaceOn(id core.NodeID) *nodeSpace {
 
 // withRoom narrows eligible to the nodes with enough space for a replica of a stream. Each time that the returned
 // function rejects a node for lack of space, it keeps the smallest shortage in least.
-func (p *planner) withRoom(st *stream, eligible func(core.NodeID) bool, least *shortage) func(core.NodeID) bool {
+func (p *planner) withRoom(st *core.Stream, eligible func(core.NodeID) bool, least *shortage) func(core.NodeID) bool {
 	if p.Usage == nil {
 		return eligible
 	}
 	size, known := p.sizeOf(st)
 	return func(id core.NodeID) bool {
-		if ok := eligible(id); !ok || st.memberOn(id) >= 0 {
+		if ok := eligible(id); !ok || st.MemberOn(id) >= 0 {
 			return ok
 		}
 		s := p.spaceOn(id)
@@ -106,9 +106,9 @@ func (p *planner) withRoom(st *stream, eligible func(core.NodeID) bool, least *s
 }
 
 // reserveSpace counts the new replicas of a stream on the nodes to.
-func (p *planner) reserveSpace(st *stream, to []core.NodeID) {
+func (p *planner) reserveSpace(st *core.Stream, to []core.NodeID) {
 	for _, id := range to {
-		if st.memberOn(id) >= 0 {
+		if st.MemberOn(id) >= 0 {
 			continue
 		}
 		if s := p.spaceOn(id); s != nil {
@@ -119,7 +119,7 @@ func (p *planner) reserveSpace(st *stream, to []core.NodeID) {
 }
 
 // blockRebalancing records that a move for the sake of balance does not fit. It keeps the one that lacks the least.
-func (p *planner) blockRebalancing(st *stream, s shortage) {
+func (p *planner) blockRebalancing(st *core.Stream, s shortage) {
 	if s.node == 0 {
 		return
 	}
@@ -134,7 +134,7 @@ func (p *planner) blockRebalancing(st *stream, s shortage) {
 func (p *planner) rebalancingRecord() *core.RepairObstacle {
 	d, _ := p.Document(core.RebalancingKey)
 	old, now := core.DecodeObstacle(d.Value), p.unbalanced
-	if len(p.moves) > 0 || p.moving.size() > 0 {
+	if len(p.moves) > 0 || len(p.Moving()) > 0 {
 		now = core.RepairObstacle{}
 	}
 	if keepFigure(&now, &old); now == old {
@@ -143,38 +143,35 @@ func (p *planner) rebalancingRecord() *core.RepairObstacle {
 	return &now
 }
 
-// NeedsUsage reports whether a plan may begin or cancel a move, and thus needs Planning.Usage, which with lacks.
-func (c *Catalog) NeedsUsage(with Planning) bool {
-	if c.version < core.SafeMovesVersion {
-		return false
-	}
-	if c.copying.size() > 0 || c.WantsReplicas() {
+// NeedsUsage reports whether a plan may begin or cancel a move, and thus needs Input.Usage, which in lacks.
+func NeedsUsage(v View, in Input) bool {
+	if len(v.Copying()) > 0 || len(v.Moving()) > 0 || WantsReplicas(v) {
 		return true
 	}
-	for _, n := range c.nodes {
-		if n.draining && c.on[n.Disk].size() > 0 || c.isDown(n) && c.RepairDelay() != 0 && c.hasTarget(n.Disk) {
+	for _, n := range v.Nodes() {
+		if n.Draining && v.CountOn(n.Disk) > 0 || v.IsDown(n.Node) && v.RepairDelay() != 0 && hasTarget(v, n.Disk) {
 			return true
 		}
 	}
-	if c.moving.size() > 0 || !c.uneven || !with.Even {
-		return c.moving.size() > 0
+	if uneven, _ := v.Unbalanced(); !uneven || !in.Even {
+		return false
 	}
-	plan, _ := c.Plan(with)
+	plan, _ := Plan(v, in)
 	return len(plan.Moves) > 0
 }
 
 // hasTarget reports whether a running node lacks a replica of any stream on a disk.
-func (c *Catalog) hasTarget(d core.DiskID) bool {
-	for id, n := range c.nodes {
-		if !n.alive {
+func hasTarget(v View, d core.DiskID) bool {
+	for _, n := range v.Nodes() {
+		if !n.Alive {
 			continue
 		}
-		theirs := c.on[n.Disk].list()
-		for _, s := range c.on[d].list() { // merging the lists is much faster than looking up each stream
+		theirs := v.StreamsOn(n.Disk)
+		for _, s := range v.StreamsOn(d) { // merging the lists is much faster than looking up each stream
 			for len(theirs) > 0 && theirs[0] < s {
 				theirs = theirs[1:]
 			}
-			if (len(theirs) == 0 || theirs[0] != s) && s != core.CatalogStream && c.streams[s].memberOn(id) < 0 {
+			if (len(theirs) == 0 || theirs[0] != s) && s != core.CatalogStream && v.Stream(s).MemberOn(n.Node) < 0 {
 				return true
 			}
 		}

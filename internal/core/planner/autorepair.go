@@ -1,4 +1,4 @@
-package catalog
+package planner
 
 import (
 	"bytes"
@@ -17,14 +17,11 @@ const scheduleTolerance = 2000 // ms
 
 // repairNodes plans the replacement of replicas on nodes that are down, and returns the records that have changed.
 func (p *planner) repairNodes() (changed []core.Repair) {
-	if p.version < core.RepairVersion {
-		return nil
-	}
-	p.documents.Each(core.RepairPrefix, func(_ string, d *core.Document) {
+	for _, d := range p.Documents(core.RepairPrefix) {
 		if r := core.DecodeRepair(d.Value); r.Node != 0 && !p.needsRepair(r.Node) {
 			changed = append(changed, core.Repair{Node: r.Node})
 		}
-	})
+	}
 	for _, id := range p.nodeIDs {
 		if !p.needsRepair(id) {
 			continue
@@ -50,7 +47,7 @@ func (p *planner) repairNodes() (changed []core.Repair) {
 // isWaiting reports whether a recorded repair has nothing to do now, as far as is known without examining the replicas.
 func (p *planner) isWaiting(r *core.Repair) bool {
 	delay := p.RepairDelay()
-	if delay == 0 || r.Node == 0 || r.Failure != p.nodes[r.Node].revision {
+	if delay == 0 || r.Node == 0 || r.Failure != p.nodes[r.Node].Revision {
 		return false
 	}
 	wait := delay - p.DownFor(r.Node)
@@ -61,12 +58,12 @@ func (p *planner) isWaiting(r *core.Repair) bool {
 // needsRepair reports whether a node is down, and the operator has not taken over by draining it.
 func (p *planner) needsRepair(id core.NodeID) bool {
 	n := p.nodes[id]
-	return n != nil && p.isDown(n) && !n.draining
+	return n != nil && p.IsDown(id) && !n.Draining
 }
 
 // repairNode plans the next moves off a node, and returns the new record. That has no state if there is nothing to record.
 func (p *planner) repairNode(id core.NodeID, started bool) core.Repair {
-	r := core.Repair{Node: id, Failure: p.nodes[id].revision, Started: started}
+	r := core.Repair{Node: id, Failure: p.nodes[id].Revision, Started: started}
 	delay := p.RepairDelay()
 	if delay == 0 {
 		if started { // the record must last until the node returns
@@ -79,13 +76,13 @@ func (p *planner) repairNode(id core.NodeID, started bool) core.Repair {
 	if x := p.Census; x != nil && x.repair.Node == id && x.repair.Failure == r.Failure && len(p.moves) == 0 {
 		r.Replicas, r.Obstacles, moving = x.repair.Replicas, x.repair.Obstacles, x.moving
 	} else {
-		replicas = p.copiesOn(id)
+		replicas = p.ReplicasOn(id)
 	}
 	if wait <= 0 && wider == "" && len(replicas) > 0 {
 		p.reserveInProgress()
 	}
 	for _, s := range replicas {
-		st := p.streams[s]
+		st := p.Stream(s)
 		to := p.examine(st, &r, wider, &moving)
 		if to == nil {
 			continue
@@ -113,13 +110,13 @@ func (p *planner) repairNode(id core.NodeID, started bool) core.Repair {
 }
 
 // examine counts a replica of the node that r repairs. It returns the stream's new nodes if it can be replaced.
-func (p *planner) examine(st *stream, r *core.Repair, wider core.RepairReason, moving *int) []core.NodeID {
+func (p *planner) examine(st *core.Stream, r *core.Repair, wider core.RepairReason, moving *int) []core.NodeID {
 	r.Replicas++
 	if p.planned(st.ID) {
 		*moving++
 		return nil
 	}
-	if st.to != nil && !slices.Contains(st.to, r.Node) {
+	if st.To != nil && !slices.Contains(st.To, r.Node) {
 		if short, waits := p.moveShortage(st); waits && short.node != 0 { // a requested move replaces the replica, but cannot begin
 			addObstacle(r, core.RepairNoSpace, st.Name, short)
 		} else {
@@ -153,7 +150,7 @@ func addObstacle(r *core.Repair, reason core.RepairReason, stream string, short 
 func (p *planner) widerOutage(id core.NodeID) core.RepairReason {
 	zoneRuns := slices.ContainsFunc(p.nodeIDs, func(other core.NodeID) bool {
 		n := p.nodes[other]
-		return n.alive && n.rack == p.Zone(id) && !p.IsWitness(n.Disk)
+		return n.Alive && n.Rack == p.nodes[id].Rack && !n.Witness
 	})
 	switch sole, _ := p.SoleFailure(); {
 	case !zoneRuns && p.zones > 1:
@@ -166,19 +163,19 @@ func (p *planner) widerOutage(id core.NodeID) core.RepairReason {
 
 // replacement returns the nodes of a stream's replicas after the one on node id has been replaced, or the reason
 // why it must stay. With core.RepairNoSpace, it sets short.
-func (p *planner) replacement(st *stream, id core.NodeID, short *shortage) ([]core.NodeID, core.RepairReason) {
+func (p *planner) replacement(st *core.Stream, id core.NodeID, short *shortage) ([]core.NodeID, core.RepairReason) {
 	leader := p.Leader(st.ID)
 	switch {
 	case len(st.Members) == 1:
 		return nil, core.RepairOnlyReplica
 	case st.Changing:
 		return nil, core.RepairModeChange
-	case leader == 0 || leader == id || !p.Living(leader) || len(st.doubt) > 0 || p.serving(st, st.Members, p.Living) != servesAll:
+	case leader == 0 || leader == id || !p.Living(leader) || st.ComparingLogs || !p.CanServe(st.ID, st.Members, p.Living):
 		return nil, core.RepairNoLeader // the node may have the only copy of acknowledged messages
 	}
-	at := st.to
+	at := st.To
 	if at == nil {
-		at = nodesOf(st.Members)
+		at = core.NodesOf(st.Members)
 	}
 	eligible := func(n core.NodeID) bool { return p.usable(n) && p.Stores(n) && !(p.penalties && p.Cut(leader, n)) }
 	if !slices.ContainsFunc(p.nodeIDs, func(n core.NodeID) bool { return !slices.Contains(at, n) && eligible(n) }) {
@@ -189,7 +186,7 @@ func (p *planner) replacement(st *stream, id core.NodeID, short *shortage) ([]co
 	}
 	place := func(eligible func(core.NodeID) bool) []core.NodeID {
 		to, why := p.leave(st, id, eligible)
-		if why != "" || p.crowding(to) > p.crowding(at) || p.countZones(to) < p.countZones(at) {
+		if why != "" || p.crowding(to) > p.crowding(at) || p.CountZones(to) < p.CountZones(at) {
 			return nil
 		}
 		return to
@@ -208,15 +205,15 @@ func (p *planner) replacement(st *stream, id core.NodeID, short *shortage) ([]co
 }
 
 // pinned reports whether a stream's replica on a node was placed there on purpose.
-func (p *planner) pinned(st *stream, id core.NodeID) bool {
-	return st.hasExplicitPlacement() && slices.Contains(st.At, id) &&
-		(st.Manual || p.Replaceable == nil || !p.Replaceable(st.Stream, id))
+func (p *planner) pinned(st *core.Stream, id core.NodeID) bool {
+	return p.HasExplicitPlacement(st.ID) && slices.Contains(st.At, id) &&
+		(st.Manual || p.Replaceable == nil || !p.Replaceable(st, id))
 }
 
 // crowding counts the pairs of nodes in at that share a zone.
-func (c *Catalog) crowding(at []core.NodeID) (n int) {
+func (p *planner) crowding(at []core.NodeID) (n int) {
 	for i, id := range at {
-		n += c.inZone(at[:i], id)
+		n += p.InZone(at[:i], id)
 	}
 	return n
 }

@@ -1,4 +1,4 @@
-package catalog
+package planner
 
 import (
 	"slices"
@@ -10,20 +10,20 @@ import (
 // in progress. It spreads the votes over zones, and within that keeps the present voters.
 // Where that leaves a choice, it prefers nodes with healthy disks.
 func (p *planner) voters() []core.NodeID {
-	st := p.streams[core.CatalogStream]
-	if st.to != nil && !slices.ContainsFunc(st.to, func(id core.NodeID) bool { return !p.stays(id) }) {
+	st := p.Stream(core.CatalogStream)
+	if st.To != nil && !slices.ContainsFunc(st.To, func(id core.NodeID) bool { return !p.stays(id) }) {
 		return nil
 	}
 	members := p.votersFirst(st)
 	var running, down, spare, absent []core.NodeID
 	for _, id := range members {
-		n, votes := p.nodes[id], st.memberOn(id) >= 0
+		n, votes := p.nodes[id], st.MemberOn(id) >= 0
 		switch {
-		case votes && n.alive && p.Living(id):
+		case votes && n.Alive && p.Living(id):
 			running = append(running, id)
-		case votes && (n.alive || !p.Absent(id)):
+		case votes && (n.Alive || !p.Absent(id)):
 			down = append(down, id)
-		case p.mayVote(id) && p.Living(id):
+		case p.MayVote(id) && p.Living(id):
 			spare = append(spare, id)
 		case votes:
 			absent = append(absent, id)
@@ -31,7 +31,7 @@ func (p *planner) voters() []core.NodeID {
 	}
 	want := p.voterCount(members)
 	if want == 1 { // the only voter must be able to lead
-		witness := func(id core.NodeID) bool { return p.IsWitness(p.nodes[id].Disk) }
+		witness := func(id core.NodeID) bool { return p.nodes[id].Witness }
 		running, spare = slices.DeleteFunc(running, witness), slices.DeleteFunc(spare, witness)
 	}
 	to := p.addVoters(p.addVoters(nil, slices.Concat(p.healthyDisksFirst(running), down, p.healthyDisksFirst(spare)), want), absent, want)
@@ -44,9 +44,9 @@ func (p *planner) voters() []core.NodeID {
 		return nil // a drained node that is down may only be restarting: the metadata must not depend on one disk
 	case p.writable(to) <= len(to)/2:
 		return nil // the new voters could commit nothing, not even another change of the voters
-	case !slices.ContainsFunc(to, func(id core.NodeID) bool { return p.Stores(id) && !p.IsWitness(p.nodes[id].Disk) }):
+	case !slices.ContainsFunc(to, func(id core.NodeID) bool { return p.Stores(id) && !p.nodes[id].Witness }):
 		return nil // none of the new voters could lead
-	case len(to) == len(st.Members) && !slices.ContainsFunc(to, func(id core.NodeID) bool { return st.memberOn(id) < 0 }):
+	case len(to) == len(st.Members) && !slices.ContainsFunc(to, func(id core.NodeID) bool { return st.MemberOn(id) < 0 }):
 		return nil
 	}
 	return slices.DeleteFunc(members, func(id core.NodeID) bool { return !slices.Contains(to, id) })
@@ -59,7 +59,7 @@ func (p *planner) addVoters(chosen, candidates []core.NodeID, want int) []core.N
 		if p.nodes[id].Incarnation == 0 {
 			return want
 		}
-		return p.inZone(chosen, id)
+		return p.InZone(chosen, id)
 	}
 	for len(chosen) < want && len(candidates) > 0 {
 		best := 0
@@ -82,11 +82,11 @@ func (p *planner) voterCount(members []core.NodeID) int {
 		if p.nodes[id].Incarnation == 0 {
 			return want
 		}
-		if p.inZone(members[:i], id) <= want/2-1 {
+		if p.InZone(members[:i], id) <= want/2-1 {
 			spread++
 		}
 	}
-	if spread < want && p.countZones(members) >= 3 {
+	if spread < want && p.CountZones(members) >= 3 {
 		return 3
 	}
 	return want
@@ -110,7 +110,7 @@ func (p *planner) healthyDisksFirst(ids []core.NodeID) []core.NodeID {
 		switch {
 		case !p.Stores(id):
 			return 3
-		case p.IsWitness(p.nodes[id].Disk):
+		case p.nodes[id].Witness:
 			return 2
 		case !p.Roomy(id):
 			return 1
@@ -132,20 +132,20 @@ func (p *planner) writable(ids []core.NodeID) (n int) {
 }
 
 // holdsOn reports whether a running node is being drained and still has replicas.
-func (p *planner) holdsOn(id core.NodeID) bool { return p.nodes[id].alive && p.hasReplicasToDrain(id) }
+func (p *planner) holdsOn(id core.NodeID) bool { return p.nodes[id].Alive && p.hasReplicasToDrain(id) }
 
 func (p *planner) hasReplicasToDrain(id core.NodeID) bool {
-	return p.nodes[id].draining && len(p.replicasToDrain(id)) > 0
+	return p.nodes[id].Draining && len(p.ReplicasToDrain(id)) > 0
 }
 
 // stays reports whether a node is a member and not about to leave.
-func (p *planner) stays(id core.NodeID) bool { return !p.nodes[id].removed && !p.nodes[id].draining }
+func (p *planner) stays(id core.NodeID) bool { return !p.nodes[id].Removed && !p.nodes[id].Draining }
 
 // votersFirst returns the nodes that stay in the cluster: the voters in their order, then the others.
-func (p *planner) votersFirst(st *stream) []core.NodeID {
-	ids := nodesOf(st.Members)
+func (p *planner) votersFirst(st *core.Stream) []core.NodeID {
+	ids := core.NodesOf(st.Members)
 	for _, id := range p.nodeIDs {
-		if st.memberOn(id) < 0 && p.nodes[id].Incarnation != 0 {
+		if st.MemberOn(id) < 0 && p.nodes[id].Incarnation != 0 {
 			ids = append(ids, id)
 		}
 	}

@@ -1,4 +1,4 @@
-package catalog
+package planner
 
 import (
 	"cmp"
@@ -18,7 +18,7 @@ import (
 func (p *planner) balance() {
 	var ids []core.NodeID
 	for _, id := range p.nodeIDs {
-		if p.takes(id) && p.Living(id) {
+		if p.Takes(id) && p.Living(id) {
 			ids = append(ids, id)
 			p.waits = p.waits || p.penalties || !p.Roomy(id) // its recovery starts no review
 		}
@@ -52,13 +52,13 @@ func pairs(ids []core.NodeID, has map[core.NodeID]int, step func(from, to core.N
 }
 
 // counts selects what a balancing step compares.
-type counts func(spread) map[core.NodeID]int
+type counts func(core.Spread) map[core.NodeID]int
 
-func replicasOf(s spread) map[core.NodeID]int { return s.replicas }
-func leadersOf(s spread) map[core.NodeID]int  { return s.leaders }
+func replicasOf(s core.Spread) map[core.NodeID]int { return s.Replicas }
+func leadersOf(s core.Spread) map[core.NodeID]int  { return s.Leaders }
 
 // mover plans to move something of a stream between two nodes, and reports whether it could.
-type mover func(st *stream, from, to core.NodeID) bool
+type mover func(st *core.Stream, from, to core.NodeID) bool
 
 // evenTopics plans moves between nodes that differ by two or more within a topic.
 func (p *planner) evenTopics(ids []core.NodeID, streams selector, count counts, move mover) {
@@ -78,7 +78,7 @@ func (p *planner) evenTopics(ids []core.NodeID, streams selector, count counts, 
 			if most < 2 {
 				continue
 			}
-			topic := topicOf(&h.Definition)
+			topic := core.TopicOf(&h.Definition)
 			fewer, known := targets[topic]
 			if !known {
 				for _, to := range ids {
@@ -88,7 +88,7 @@ func (p *planner) evenTopics(ids []core.NodeID, streams selector, count counts, 
 				}
 				targets[topic] = fewer
 			}
-			if slices.ContainsFunc(fewer, func(to target) bool { return h.closed&to.zone == 0 && move(h.stream, from, to.id) }) {
+			if slices.ContainsFunc(fewer, func(to target) bool { return h.closed&to.zone == 0 && move(h.Stream, from, to.id) }) {
 				if delete(targets, topic); p.exhausted() {
 					return
 				}
@@ -105,7 +105,7 @@ func (p *planner) evenTotals(ids []core.NodeID, streams selector, totals map[cor
 		pair, zone := [2]core.NodeID{from, to}, p.zoneOf(to)
 		failed[pair] = failed[pair] || !p.Roomy(to) || !slices.ContainsFunc(streams(from), func(h hosted) bool {
 			has := count(h.topic)
-			return h.closed&zone == 0 && (has == nil || has[from] > has[to]) && move(h.stream, from, to)
+			return h.closed&zone == 0 && (has == nil || has[from] > has[to]) && move(h.Stream, from, to)
 		})
 		return !failed[pair]
 	}
@@ -114,11 +114,11 @@ func (p *planner) evenTotals(ids []core.NodeID, streams selector, totals map[cor
 }
 
 // moveReplica is the mover for a replica.
-func (p *planner) moveReplica(st *stream, from, to core.NodeID) bool {
+func (p *planner) moveReplica(st *core.Stream, from, to core.NodeID) bool {
 	if p.returned != nil && !slices.Contains(p.returned, to) || !p.replaceable(st, from, to) {
 		return false
 	}
-	if short := (shortage{}); !p.withRoom(st, p.takes, &short)(to) {
+	if short := (shortage{}); !p.withRoom(st, p.Takes, &short)(to) {
 		p.waits = true
 		p.blockRebalancing(st, short)
 		return false
@@ -128,14 +128,14 @@ func (p *planner) moveReplica(st *stream, from, to core.NodeID) bool {
 }
 
 // replaceable reports whether a replica may move between two nodes for the sake of balance.
-func (p *planner) replaceable(st *stream, from, to core.NodeID) bool {
-	if slices.Contains(st.At, from) || st.memberOn(to) >= 0 {
+func (p *planner) replaceable(st *core.Stream, from, to core.NodeID) bool {
+	if slices.Contains(st.At, from) || st.MemberOn(to) >= 0 {
 		return false
 	}
-	if source, target := p.nodes[from].rack, p.nodes[to].rack; source != target {
+	if source, target := p.nodes[from].Rack, p.nodes[to].Rack; source != target {
 		surplus := 0 // of the source zone over the target zone
 		for _, m := range st.Members {
-			switch p.nodes[m.Node].rack {
+			switch p.nodes[m.Node].Rack {
 			case source:
 				surplus++
 			case target:
@@ -150,19 +150,19 @@ func (p *planner) replaceable(st *stream, from, to core.NodeID) bool {
 }
 
 // replaced returns a stream's nodes after a replica has moved. It keeps its position among the members.
-func replaced(st *stream, from, to core.NodeID) []core.NodeID {
-	at := nodesOf(st.Members)
-	at[st.memberOn(from)] = to
+func replaced(st *core.Stream, from, to core.NodeID) []core.NodeID {
+	at := core.NodesOf(st.Members)
+	at[st.MemberOn(from)] = to
 	return at
 }
 
 // moveLeader is the mover for the preferred leadership.
-func (p *planner) moveLeader(st *stream, from, to core.NodeID) bool {
-	i := st.memberOn(to)
+func (p *planner) moveLeader(st *core.Stream, from, to core.NodeID) bool {
+	i := st.MemberOn(to)
 	if i <= 0 || st.Members[0].Node != from || len(st.At) > 0 || !p.settled(st) {
 		return false
 	}
-	at := nodesOf(st.Members)
+	at := core.NodesOf(st.Members)
 	at[0], at[i] = at[i], at[0]
 	if !p.avoidsPenalties(st, at) {
 		return false
@@ -173,13 +173,13 @@ func (p *planner) moveLeader(st *stream, from, to core.NodeID) bool {
 
 // settled says whether a stream may be moved for balance's sake: all its copies are there and in sync,
 // and nothing else is planned for it.
-func (p *planner) settled(st *stream) bool {
-	if st.ID == core.CatalogStream || st.to != nil || st.Changing || len(st.doubt) > 0 ||
+func (p *planner) settled(st *core.Stream) bool {
+	if st.ID == core.CatalogStream || st.To != nil || st.Changing || st.ComparingLogs ||
 		!st.Policy.Raft() && st.Leader == 0 || p.planned(st.ID) {
 		return false
 	}
 	for _, m := range st.Members {
-		if !p.standing(m.Disk) || !p.Living(m.Node) {
+		if !p.Running(m.Disk) || !p.Living(m.Node) {
 			return false
 		}
 		if !m.InSync || st.IsPartial(m.Disk) {

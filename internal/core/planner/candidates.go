@@ -1,4 +1,4 @@
-package catalog
+package planner
 
 import (
 	"slices"
@@ -18,10 +18,10 @@ func (p *planner) zoneOf(id core.NodeID) zoneSet {
 		p.zoneBits = map[core.NodeID]zoneSet{}
 		var zones []string
 		for _, n := range p.nodeIDs {
-			if !slices.Contains(zones, p.Zone(n)) {
-				zones = append(zones, p.Zone(n))
+			if !slices.Contains(zones, p.nodes[n].Rack) {
+				zones = append(zones, p.nodes[n].Rack)
 			}
-			p.zoneBits[n] = 1 << slices.Index(zones, p.Zone(n))
+			p.zoneBits[n] = 1 << slices.Index(zones, p.nodes[n].Rack)
 		}
 	}
 	return p.zoneBits[id]
@@ -29,7 +29,7 @@ func (p *planner) zoneOf(id core.NodeID) zoneSet {
 
 // closedZones returns zones to which a stream's replica on a node cannot move: if it is the only one
 // in its zone, all others that have one.
-func (p *planner) closedZones(st *stream, from core.NodeID) zoneSet {
+func (p *planner) closedZones(st *core.Stream, from core.NodeID) zoneSet {
 	var own, others zoneSet
 	for _, m := range st.Members {
 		if m.Node == from {
@@ -46,8 +46,8 @@ func (p *planner) closedZones(st *stream, from core.NodeID) zoneSet {
 
 // hosted is a stream of which a node could give up a replica or the preferred leadership.
 type hosted struct {
-	*stream
-	topic  spread
+	*core.Stream
+	topic  core.Spread
 	closed zoneSet // where it cannot go
 }
 
@@ -58,11 +58,11 @@ type selector func(core.NodeID) []hosted
 func (p *planner) streamsOn(id core.NodeID) []hosted {
 	all, known := p.hosted[id]
 	if !known {
-		ids := p.on[p.nodes[id].Disk].list()
+		ids := p.StreamsOn(p.nodes[id].Disk)
 		all = make([]hosted, len(ids))
 		for i, s := range ids {
-			st := p.streams[s]
-			all[i] = hosted{st, p.topics.of(p.Catalog, &st.Definition), p.closedZones(st, id)}
+			st := p.Stream(s)
+			all[i] = hosted{st, p.spreadOf(st), p.closedZones(st, id)}
 		}
 		p.hosted[id] = all
 	}
@@ -71,10 +71,10 @@ func (p *planner) streamsOn(id core.NodeID) []hosted {
 
 // streamsPreferring is the selector for preferred leaderships.
 func (p *planner) streamsPreferring(id core.NodeID) []hosted {
-	led := make([]hosted, 0, p.nodes[id].firsts)
+	led := make([]hosted, 0, p.PreferredLeaderships(id))
 	for _, h := range p.streamsOn(id) {
 		if h.Members[0].Node == id {
-			led = append(led, hosted{stream: h.stream, topic: h.topic})
+			led = append(led, hosted{Stream: h.Stream, topic: h.topic})
 		}
 	}
 	return led

@@ -7,16 +7,12 @@ import (
 	"trine/internal/core"
 )
 
-// A release before 0.10.0 keeps a stream's record without maintaining it: it restores the record into another stream,
-// and changes the configuration without updating it. While such a release can still get the labels, verifiedField
-// therefore says which stream the record describes, and which replication that stream had when it was last compared.
-const (
-	// permanentVersion is the cluster version from which no node writes the record to a backup. The record then needs no
-	// stream ID, so it is complete when the stream is created.
-	permanentVersion = 16
-	// permanent is the value of verifiedField from permanentVersion.
-	permanent = "always"
-)
+// Releases before 0.10.0 kept a stream's record without maintaining it, and restored it into other streams. In labels
+// from before 0.11.0, verifiedField therefore says which stream the record describes, and which replication that stream
+// had when it was last compared.
+
+// permanent is the value of verifiedField that needs no verification.
+const permanent = "always"
 
 // ClusterIDKey is the key of the document with the cluster's ID. Backups omit it.
 const ClusterIDKey = "kafka/cluster"
@@ -24,7 +20,6 @@ const ClusterIDKey = "kafka/cluster"
 // Cluster is the part of front.Cluster that is needed to verify a record.
 type Cluster interface {
 	Get(key string) (core.Document, bool)
-	Version() int
 }
 
 // identity distinguishes s from any stream that is restored from it. Stream IDs alone repeat across clusters.
@@ -47,12 +42,4 @@ func verify(c Cluster, s *core.Stream) (own, altered bool) {
 	mode, stream, found := strings.Cut(string(field(s.Labels, verifiedField)), ":")
 	own = found && strings.HasPrefix(identity(c, s), stream) // the cluster may have had no ID yet
 	return own, Mode(mode) != ModeOf(s.Policy)
-}
-
-// verification returns the value of verifiedField for s with the policy p.
-func verification(c Cluster, s *core.Stream, p core.Policy) string {
-	if c.Version() >= permanentVersion {
-		return permanent
-	}
-	return string(ModeOf(p)) + ":" + identity(c, s)
 }
