@@ -213,7 +213,7 @@ type Found struct {
 	Stamp  Stamp
 	Epoch  Epoch
 
-	// Gap accompanies the result of FindStart, FindEnd and FindStable. Older releases do not send it.
+	// Gap accompanies the result of FindStart, FindEnd and FindStable.
 	Gap OffsetGap
 
 	// Remote lists objects in tiered storage that may have a better result. Package service/tier searches them.
@@ -264,7 +264,7 @@ type Survey struct {
 
 	LocalStart Offset // if the stream has objects in tiered storage: this replica lacks the records below it
 
-	Usage *DiskUsage // if wanted; releases before 0.9.0 do not report it
+	Usage *DiskUsage // if wanted
 
 	// These are not sent between nodes, so they need SurveyAsk.Here.
 	Leads    bool     // this replica is the leader; a quiesced one lists no Copies, because all are complete

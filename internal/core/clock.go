@@ -48,8 +48,7 @@ func (d ClockDoubt) String() string {
 	return [...]string{"trusted", "unknown", "disputed", "jumped", "downtime"}[d]
 }
 
-// ClockReport is the part of a heartbeat that describes the sender's time. Releases before 0.10.0 send none, and their
-// Beat.Wall is the system clock.
+// ClockReport is the part of a heartbeat that describes the sender's time.
 type ClockReport struct {
 	Reported    bool
 	Established bool       // a majority has confirmed the sender's cluster time since its machine booted

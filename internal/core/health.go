@@ -50,7 +50,6 @@ func (d DiskState) String() string {
 }
 
 // Health is a node's own report on its disk and its connections, sent with every heartbeat.
-// A node of an earlier release sends none, and appears as the zero value.
 type Health struct {
 	Reported bool // the fields below are valid
 

@@ -76,7 +76,7 @@ type Credit struct {
 	Stop     bool  // it is a consumer no longer, but keeps what it holds until it settles or detaches
 
 	// Surplus is the part of Bytes that only refills the window, and does not stand for delivered messages. It frees no
-	// memory, because further messages may be in transit. Releases before 0.12.0 neither send nor read it.
+	// memory, because further messages may be in transit.
 	Surplus int64
 
 	// Pause stops deliveries until Resume, for example after a consumer has timed out. The consumer keeps its credit

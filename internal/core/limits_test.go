@@ -23,13 +23,9 @@ func TestDurationsAreCheckedAtTheirLimits(t *testing.T) {
 	}
 }
 
-func TestEntrySizeLimitDependsOnTheClusterVersion(t *testing.T) {
-	const old = LargeEntriesVersion - 1
-	expectError(t, CheckEntrySize("append", 63<<20, old), "")
-	expectError(t, CheckEntrySize("append", 63<<20+1, old), "upgrade all nodes")
-	expectError(t, CheckEntrySize("append", EntryBytesMax, old), "upgrade all nodes")
-	expectError(t, CheckEntrySize("append", EntryBytesMax, LargeEntriesVersion), "")
-	expect(t, CheckEntrySize("append", EntryBytesMax+1, old).Detail, "135266305 bytes exceed the limit of 66060288")
+func TestEntrySizeIsLimited(t *testing.T) {
+	expectError(t, CheckEntrySize("append", EntryBytesMax), "")
+	expect(t, CheckEntrySize("append", EntryBytesMax+1).Detail, "135266305 bytes exceed the limit of 135266304")
 }
 
 func TestSizesIncludeEveryPart(t *testing.T) {
@@ -57,23 +53,21 @@ func TestSegmentSpansAQuarterOfTheShortestRetention(t *testing.T) {
 	}
 }
 
-func TestTieringIsRefusedForQueuesCompactionAndOldClusters(t *testing.T) {
+func TestTieringIsRefusedForQueuesAndCompaction(t *testing.T) {
 	upload, discard, queue := Tiering{Upload: true}, Tiering{Discard: true}, &QueueSettings{}
 	for _, c := range []struct {
-		keep    Keep
-		queue   *QueueSettings
-		version int
-		want    string
+		keep  Keep
+		queue *QueueSettings
+		want  string
 	}{
-		{Keep{Compact: true}, queue, TierVersion - 1, ""},
-		{Keep{Tier: discard}, nil, TierVersion - 1, "requires cluster version 11"},
-		{Keep{Tier: discard, Compact: true}, queue, TierVersion, ""},
-		{Keep{Tier: upload}, nil, TierVersion, ""},
-		{Keep{Tier: upload, Compact: true}, nil, TierVersion, "compaction"},
-		{Keep{Tier: upload}, queue, TierVersion, "queues"},
+		{Keep{Compact: true}, queue, ""},
+		{Keep{Tier: discard, Compact: true}, queue, ""},
+		{Keep{Tier: upload}, nil, ""},
+		{Keep{Tier: upload, Compact: true}, nil, "compaction"},
+		{Keep{Tier: upload}, queue, "queues"},
 	} {
-		expectError(t, CheckTiering([]Change{{Key: "k"}, {Define: &Definition{Keep: c.keep, Queue: c.queue}}}, c.version), c.want)
-		expectError(t, CheckTiering([]Change{{Alter: &Alteration{}}, {Alter: &Alteration{Keep: &c.keep, Queue: c.queue}}}, c.version), c.want)
+		expectError(t, CheckTiering([]Change{{Key: "k"}, {Define: &Definition{Keep: c.keep, Queue: c.queue}}}), c.want)
+		expectError(t, CheckTiering([]Change{{Alter: &Alteration{}}, {Alter: &Alteration{Keep: &c.keep, Queue: c.queue}}}), c.want)
 	}
 }
 

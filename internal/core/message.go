@@ -48,7 +48,7 @@ type BeatAnswer struct {
 	Sent Time // as in the Beat
 
 	Duration Time  // 0: FailureTimeoutMin
-	Applied  Index // of the catalog; 0 from earlier releases
+	Applied  Index // of the catalog
 	Query    bool  // without Sent: the receiver is asked to report its own Applied
 }
 
@@ -115,7 +115,7 @@ type Leading struct{ Leads []Lead }
 
 // Fill requests committed entries for a replica that is catching up or being repaired. If Through is set, the peer
 // sends all entries up to that index, in as many pieces as necessary. Otherwise it sends one piece of up to BytesMax
-// bytes. Releases before 0.5.0 neither set nor read Through.
+// bytes.
 type Fill struct {
 	Stream   StreamID
 	ID       uint64
@@ -180,7 +180,7 @@ type Enter struct {
 	Stream  StreamID
 	After   int32
 	Ack     Ack
-	Flush   bool // see OriginMoved; releases before 0.11.0 ignore it
+	Flush   bool // see OriginMoved
 	IfEpoch Epoch
 	Agreed  Index
 	Tried   Epoch
@@ -207,7 +207,7 @@ type AttachAsk struct {
 	Held        []OffsetRange // lent by an earlier leader, not settled
 	Rank        int64         // from the previous Attached, or 0
 	WasActive   bool          // the last Activation made it the single active consumer
-	New         bool          // no leader has accepted the consumer yet; nodes before release 0.8.0 never set it
+	New         bool          // no leader has accepted the consumer yet
 }
 
 // OffsetRange is the offsets From to To, both included.
@@ -312,8 +312,7 @@ type Lends struct {
 	Ended   []EndedAttachment
 	Active  []Activation // applies before Lends
 
-	// Starved reports that the queue waits for memory that the receiver's consumers occupy. Releases before 0.12.0
-	// neither send nor read it.
+	// Starved reports that the queue waits for memory that the receiver's consumers occupy.
 	Starved bool
 }
 
@@ -328,7 +327,7 @@ type Activation struct {
 type DrainedCredit struct {
 	Consumer ConsumerID
 	Ready    int64
-	Try      uint32 // of the attachment; releases before 0.9.0 send 0
+	Try      uint32 // of the attachment
 }
 
 // EndedAttachment is an attachment that the queue ended.

@@ -45,9 +45,8 @@ func TestMinimumOfZonesRequiresEnoughSynchronousReplicas(t *testing.T) {
 		expect(t, p.Mode() != "", want == "")
 	}
 	l := layout("a a b C")
-	expectError(t, l.CheckMinZones(2, ZonesVersion), "")
-	expectError(t, l.CheckMinZones(3, ZonesVersion), "span only 2")
-	expectError(t, l.CheckMinZones(2, ZonesVersion-1), "requires cluster version")
+	expectError(t, l.CheckMinZones(2), "")
+	expectError(t, l.CheckMinZones(3), "span only 2")
 }
 
 // layout returns a cluster with a node for each zone in a list. A capital letter is a witness.

@@ -63,7 +63,7 @@ type TrackRequest struct {
 	All  bool   // return the values of all names
 
 	// Flush makes the leader flush its log first, under any policy. Such a request has no other effect, and is also
-	// valid for a queue. Releases before 0.12.0 do not flush.
+	// valid for a queue.
 	Flush bool
 
 	// Acknowledges is set if the caller acknowledges messages because a returned ID covers them. Like an append, the

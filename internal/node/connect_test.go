@@ -208,7 +208,7 @@ func TestListenerValidatesBulkConnections(t *testing.T) {
 	free := freeAddresses(t, 1)
 	m := mustStart(t, setup{id: 2, peers: map[core.NodeID]string{1: free[0]}, shards: offering(4), patient: true})
 	hello := func(id uint64, purpose wire.Purpose, count, index int) wire.Hello {
-		return wire.Hello{Oldest: wire.VersionMin, Newest: wire.Version, Cluster: 5, Calls: 2, Link: id,
+		return wire.Hello{Oldest: wire.VersionMin, Newest: wire.Version, Knows: core.ClusterVersion, Cluster: 5, Calls: 2, Link: id,
 			Peer: core.Peer{Node: 1, Disk: 101, Incarnation: 9}, Purpose: purpose, Bulk: count, BulkIndex: index}
 	}
 	for _, c := range [][2]int{{2, 2}, {2, -1}, {0, 1}, {pace.BulkMax + 1, 0}} {

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/shard"
+	"trine/internal/core/shard/request"
 )
 
 // TestNothingStaysBehind: who brings work may leave it to whoever is at it, so that each of them
@@ -19,7 +20,7 @@ func TestNothingStaysBehind(t *testing.T) {
 	m.script.turn = func(_ core.Now, in []shard.Event, out *turn) {
 		for _, e := range in {
 			switch {
-			case e.Kind == shard.Asked && e.Ask.Put != nil:
+			case e.Kind == shard.Asked && is[*request.Put](e.Ask):
 				id := uint64(written.Add(1))
 				road := core.Flush(id % 2)
 				out.Writes = append(out.Writes, core.Write{ID: id, Stream: core.StreamID(id), Road: road})
@@ -116,4 +117,9 @@ func TestAHelperMakesTheCallsThatItsCallsAddOnce(t *testing.T) {
 	if a.run(&coming); made != 2 || len(a.calls) > 0 || a.helpers != 0 || coming.Load() != 0 {
 		t.Errorf("%d calls were made, %d are left, for %d helpers", made, len(a.calls), a.helpers)
 	}
+}
+
+func is[T any](v any) bool {
+	_, ok := v.(T)
+	return ok
 }

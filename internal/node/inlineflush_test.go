@@ -97,7 +97,7 @@ func TestOnlyReplaceableReaderOfUrgentWriteFlushesInline(t *testing.T) {
 			m.script.mu.Unlock()
 			m.setStreak(t, c.streak)
 			pass(0)
-			m.loops.queue(shard.Event{Kind: shard.Asked, Ask: &request.Request{}})
+			m.loops.queue(shard.Event{Kind: shard.Asked, Ask: &request.Resume{}})
 			m.help(c.helper)
 			eventually(t, "the write completes", func() bool { return m.script.count("flushed 1") == 1 }, m)
 			if got := <-inline; got != c.inline {

@@ -13,7 +13,7 @@ import (
 	wire "trine/internal/peerwire"
 )
 
-func request(id, size int) *core.Request {
+func proposal(id, size int) *core.Request {
 	return &core.Request{ID: uint64(id), Body: &core.Propose{Command: bytes.Repeat([]byte{byte(id), 1, 2}, size/3+1)}}
 }
 
@@ -49,7 +49,7 @@ func TestReaderDecodesMessagesHoweverTheyAreDivided(t *testing.T) {
 			conn := &choppedConn{Conn: l.conn, next: func() int { return 1 + random.IntN([]int{3000, frame, 100 * frame}[seed%3]) }}
 			var sent []*core.Request
 			for i := range 10 {
-				sent = append(sent, request(i, random.IntN([]int{100, smallBuffer, frame / 2, 3 * frame}[random.IntN(4)])))
+				sent = append(sent, proposal(i, random.IntN([]int{100, smallBuffer, frame / 2, 3 * frame}[random.IntN(4)])))
 				conn.data, _ = wire.AppendFrames(conn.data, wire.Version, l.kind, sent[i])
 			}
 			size, r := len(conn.data), newLaneReader(l)
@@ -81,7 +81,7 @@ func TestReadBufferGrowsOnlyForABusyBulkLane(t *testing.T) {
 			r, read := newLaneReader(k.lanes[c.lane]), 0
 			for range 5 {
 				for range c.burst {
-					b, _ := wire.AppendFrames(nil, wire.Version, r.kind, request(1, 100))
+					b, _ := wire.AppendFrames(nil, wire.Version, r.kind, proposal(1, 100))
 					far[c.lane].Write(b)
 				}
 				for read += c.burst; read > 0; read -= len(r.events) {
@@ -131,7 +131,7 @@ func TestReaderOwesEachByteOnceAndOnlyABulkReaderWrites(t *testing.T) {
 				}
 			}
 			k.start()
-			b, _ := wire.AppendFrames(nil, wire.Version, l.kind, request(1, 100))
+			b, _ := wire.AppendFrames(nil, wire.Version, l.kind, proposal(1, 100))
 			size = int64(len(b))
 			for _, part := range [][]byte{b[:20], b[20:], b} {
 				far[lane].Write(part)
@@ -176,7 +176,7 @@ func TestLaneCountsItsBacklogUntilItIsWritten(t *testing.T) {
 		m := idle(t, setup{})
 		k, far := m.addLink(t, 1, 1)
 		l := k.lanes[1]
-		l.pending.Version = wire.VersionMin // without fragments, the writer takes everything at once
+		l.pending.Lane = core.LaneControl // without fragments, the writer takes everything at once
 		expect := func(what string, unsent, weight int64) {
 			t.Helper()
 			held, _ := m.Memory()
@@ -271,7 +271,7 @@ func TestOversizeMessageIsLoggedOnceForEachStream(t *testing.T) {
 			size int
 			want string
 		}{
-			{&core.Replicate{Stream: 8}, 0, `times=1 stream=b remedy="upgrade node 1"` + "\n"},
+			{&core.Replicate{Stream: 8}, 1, "times=1 stream=b\n"},
 			{&core.Lends{Stream: 7}, 1, "times=1 stream=a\n"},
 			{&core.Filled{Stream: core.CatalogStream}, 1, `times=1 stream="cluster metadata"` + "\n"},
 			{&core.Request{Body: &core.Enter{Stream: 7}}, 1, "times=1 stream=a\n"},

@@ -38,7 +38,7 @@ func TestEverythingQueuedDuringAFlushGoesInTheNext(t *testing.T) {
 		write(id, core.StreamID(id))
 	}
 	eventually(t, "all were decided", func() bool { return m.script.count("asked") == 5 }, m)
-	m.ask(&request.Request{})
+	m.ask(&request.Resume{})
 	eventually(t, "the turn after", func() bool { return m.script.count("asked") == 6 }, m)
 	close(hold)
 	eventually(t, "all flushed", func() bool { return m.script.count("flushed 5") == 1 }, m)
@@ -128,7 +128,7 @@ func TestATickComesWhenItIsDue(t *testing.T) {
 		}
 	}
 	m.script.mu.Unlock()
-	m.ask(&request.Request{})
+	m.ask(&request.Resume{})
 	eventually(t, "a tick", func() bool { return m.script.count("tick") > 0 }, m)
 	m.script.mu.Lock()
 	defer m.script.mu.Unlock()
@@ -217,8 +217,8 @@ func TestForwardsGoToTheLongestPrefixAndBack(t *testing.T) {
 	eventually(t, "three outcomes", func() bool {
 		outcomes = outcomes[:0]
 		for _, e := range m.script.events() {
-			if e.Ask != nil && e.Ask.ForwardDone != nil {
-				d := e.Ask.ForwardDone
+			if r, ok := e.Ask.(*request.Forwarded); ok {
+				d := r.Args
 				outcomes = append(outcomes, fmt.Sprint(d.Stream, d.Epoch, d.Offset, core.KindOf(d.Err)))
 			}
 		}

@@ -36,7 +36,7 @@ func TestShardLearnsOfStalledDiskThroughItsProbe(t *testing.T) {
 		out.WakeAt, out.ProbeDisk = now.Mono+2*measureGap, last.Pending < stall && last.Latency < stall
 	}
 	m.script.mu.Unlock()
-	m.ask(&request.Request{})
+	m.ask(&request.Resume{})
 	eventually(t, "a measurement", func() bool { return m.script.count("measured") > 0 }, m)
 	disk.Inject(vfs.Fault{Op: vfs.OpSync, Delay: func() { <-hung }})
 	eventually(t, "a pending probe", measured(func() bool { return last.Pending >= stall }), m)

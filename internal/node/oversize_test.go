@@ -23,9 +23,9 @@ func received[T core.Message](m *member) (all []T) {
 func TestOversizeMessageFailsOnlyItsOperation(t *testing.T) {
 	a, b := pairOffering(t, 1, 1, "")
 	k := a.onlyLink(t)
-	k.limit = wire.Hello{Knows: core.LargeEntriesVersion - 1}.MessageLimit()
+	k.limit = wire.MessageMax
 	a.view.publish(&shard.View{Streams: []*core.Stream{{ID: 7, Definition: core.Definition{Name: "files"}}}})
-	data := make([]byte, core.LegacyPeerMessageBytesMax)
+	data := make([]byte, wire.MessageMax)
 	entries := []core.Entry{{Kind: core.EntryBatch, Data: data}}
 	var o outbox
 	for _, m := range []core.Message{
@@ -54,8 +54,8 @@ func TestOversizeMessageFailsOnlyItsOperation(t *testing.T) {
 	if got := received[*core.Response](b); len(got) != 1 || core.KindOf(got[0].Body.(*core.ReadDone).Parts[0].Err) != core.TooLarge {
 		t.Errorf("the read was answered with %v", got)
 	}
-	if a.onlyLink(t) != k || !a.logged.has("stream=files") || !a.logged.has("upgrade node 2") {
-		t.Errorf("the link was replaced, or the log lacks the stream or the remedy:\n%s", a.logged.text())
+	if a.onlyLink(t) != k || !a.logged.has("stream=files") {
+		t.Errorf("the link was replaced, or the log lacks the stream:\n%s", a.logged.text())
 	}
 }
 

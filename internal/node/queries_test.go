@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	wire "trine/internal/peerwire"
 )
 
 // askOver sends one HTTP request to a node's front ends.
@@ -61,35 +60,5 @@ func TestNodesAskEachOtherOnTheLinkPort(t *testing.T) {
 		if _, err := a.Call(2); core.KindOf(err) != core.Unavailable {
 			t.Errorf("secret %q: a node that is stopping: %v", text, err)
 		}
-	}
-}
-
-// TestAReleaseThatDoesNotKnowQueriesIsToldApart: it refuses a purpose that it does not know.
-func TestAReleaseThatDoesNotKnowQueriesIsToldApart(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ended := make(chan struct{})
-	go func() { // awaited below
-		defer close(ended)
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			if h, err := readHello(c); err == nil {
-				c.Write(wire.AppendHello(nil, wire.Hello{Oldest: h.Oldest, Newest: h.Newest, Cluster: h.Cluster,
-					Peer: core.Peer{Node: 9, Disk: 109, Incarnation: 1}, Purpose: h.Purpose,
-					Refusal: wire.Misplaced, Text: fmt.Sprintf("purpose %d is unknown", h.Purpose)}))
-			}
-			c.Close()
-		}
-	}()
-	t.Cleanup(func() { l.Close(); <-ended })
-	a, _, _ := pairOf(t)
-	a.peers.get(9, l.Addr().String(), true)
-	if _, err := a.Call(9); core.KindOf(err) != core.NotExist {
-		t.Error(err)
 	}
 }

@@ -53,7 +53,7 @@ func endpointOf(a net.Addr) netip.AddrPort {
 }
 
 // candidates returns where the sender of h may listen: at the endpoint that it reports, or at the source of its
-// connection. The second serves for earlier releases, which report none, and for a port that NAT forwards.
+// connection. The second serves for a port that NAT forwards.
 func candidates(h wire.Hello, source netip.Addr) (all []netip.AddrPort) {
 	_, port, _ := splitHostName(h.Address)
 	for _, text := range []string{h.Endpoint, net.JoinHostPort(source.String(), port)} {

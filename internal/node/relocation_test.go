@@ -115,7 +115,7 @@ func TestOnlyAnAuthenticatedPeerWithAHostNameIsSearchedFor(t *testing.T) {
 			}
 			a := mustStart(t, setup{id: 1, lookup: lookupOwnHost, secret: c.secret, plainToo: c.plainToo, peers: map[core.NodeID]string{2: address}})
 			conn := dial(t, a.Address())
-			conn.Write(wire.AppendHello(nil, wire.Hello{Oldest: wire.VersionMin, Newest: wire.Version, Cluster: c.cluster, Calls: 1,
+			conn.Write(wire.AppendHello(nil, wire.Hello{Oldest: wire.VersionMin, Newest: wire.Version, Knows: core.ClusterVersion, Cluster: c.cluster, Calls: 1,
 				Peer: core.Peer{Node: 2, Disk: 102, Incarnation: 1}, Purpose: wire.ForProbe, Endpoint: claimed.Addr().String()}))
 			if _, err := readHello(conn); err != nil {
 				t.Fatal(err)

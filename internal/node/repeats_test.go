@@ -14,7 +14,7 @@ import (
 // TestRefusedCallsAreLoggedOnce: a node that does not fit calls many times a second.
 func TestRefusedCallsAreLoggedOnce(t *testing.T) {
 	_, b, _ := pairOf(t)
-	h := wire.Hello{Oldest: wire.VersionMin, Newest: wire.Version, Cluster: 6, Calls: 2, Purpose: wire.ForProbe,
+	h := wire.Hello{Oldest: wire.VersionMin, Newest: wire.Version, Knows: core.ClusterVersion, Cluster: 6, Calls: 2, Purpose: wire.ForProbe,
 		Peer: core.Peer{Node: 3, Disk: 103, Incarnation: 9}}
 	for range 50 {
 		if back := call(t, b.Address(), h); back.Refusal != wire.WrongCluster {

@@ -93,7 +93,7 @@ func replacesReader(t *testing.T, use string) bool {
 	tookOver, replaced := make(chan struct{}), make(chan bool, 1)
 	go func() {
 		m.Work().Begin()
-		m.ask(&request.Request{})
+		m.ask(&request.Resume{})
 		replaced <- m.Work().End(func() { close(tookOver) })
 	}()
 	select {
@@ -124,7 +124,7 @@ func TestCallerThatCannotBeReplacedLeavesTheDiskAlone(t *testing.T) {
 		}
 	})
 	m.Work().Begin()
-	m.ask(&request.Request{})
+	m.ask(&request.Resume{})
 	m.Work().End(nil)
 	eventually(t, "the write begins", func() bool { return hang.waiting.Load() == 1 }, m)
 }

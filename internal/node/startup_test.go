@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,7 +44,7 @@ type joinPeer struct {
 
 func (p joinPeer) start(t *testing.T, id core.NodeID) string {
 	h := helloFrom(id, wire.ForJoin)
-	h.Cluster, h.Knows, h.Version, h.Refusal = p.cluster, p.knows, p.knows, p.refusal
+	h.Cluster, h.Knows, h.Version, h.Refusal = p.cluster, cmp.Or(p.knows, h.Knows), p.knows, p.refusal
 	return responding(t, h, func(core.Message) core.Message {
 		a := &core.JoinAnswer{Peer: h.Peer, Cluster: p.cluster, Voters: []core.Member{{Node: 9}},
 			Addresses: []core.NodeAddress{{Node: 9, Address: "127.0.0.1:9"}}}
@@ -60,7 +61,7 @@ func notYet(a *core.JoinAnswer) core.Message {
 }
 
 func TestNewNodeJoinsFormsOrWaitsAsItsPeersAnswer(t *testing.T) {
-	empty, formed, refusing := joinPeer{knows: 4}, joinPeer{cluster: 5, knows: 3}, joinPeer{cluster: 5, refusal: wire.WrongNode}
+	empty, formed, refusing := joinPeer{knows: core.ClusterVersion}, joinPeer{cluster: 5, knows: 18}, joinPeer{cluster: 5, refusal: wire.WrongNode}
 	noCluster, witness := func(c *Config) { c.NoCluster = errInjected }, func(c *Config) { c.Witness = true }
 	answers := func(fn func(*core.JoinAnswer) core.Message) [2]joinPeer { return [2]joinPeer{{change: fn}, empty} }
 	for name, c := range map[string]struct {
@@ -69,22 +70,21 @@ func TestNewNodeJoinsFormsOrWaitsAsItsPeersAnswer(t *testing.T) {
 		took   time.Duration // 12 s: until the test gives up
 		want   string        // the version and the number of voters, or a part of the error or the log
 	}{
-		"forms":                  {peers: [2]joinPeer{{knows: 3}, empty}, want: "born 3, 3 voters"},
-		"with a first release":   {peers: [2]joinPeer{empty, {}}, want: "born 1, 3 voters"},
-		"joins":                  {peers: [2]joinPeer{formed, {change: notYet}}, change: noCluster, want: "born 3, 1 voters"},
-		"joins both":             {peers: [2]joinPeer{formed, formed}, want: "born 3, 1 voters"},
-		"witness":                {peers: [2]joinPeer{{cluster: 5, knows: witnessVersion}, empty}, change: witness, want: "born 2, 1 voters"},
-		"witness too early":      {peers: [2]joinPeer{{cluster: 5, knows: 1}, empty}, change: witness, want: "requires cluster version 2"},
-		"two clusters":           {peers: [2]joinPeer{formed, {cluster: 6}}, want: "different clusters"},
-		"must not form":          {peers: [2]joinPeer{empty, empty}, change: noCluster, want: "injected"},
-		"finds no cluster":       {peers: answers(notYet), change: noCluster, took: refusalMax + joinAgain, want: "injected"},
-		"refused":                {peers: [2]joinPeer{refusing, refusing}, took: refusalMax + joinAgain, want: "check --peers and --node"},
-		"refused, must not form": {peers: [2]joinPeer{refusing, refusing}, change: noCluster, took: refusalMax + joinAgain, want: "check --peers and --node"},
-		"not yet":                {peers: answers(notYet), took: 12 * time.Second, want: "node 1: not yet"},
-		"no answer":              {peers: answers(func(*core.JoinAnswer) core.Message { return nil }), took: 12 * time.Second, want: "node 1: EOF"},
-		"another message":        {peers: answers(func(*core.JoinAnswer) core.Message { return &core.Meet{} }), took: 12 * time.Second, want: "unexpected response"},
-		"another process":        {peers: answers(func(a *core.JoinAnswer) core.Message { a.Peer.Incarnation++; return a }), took: 12 * time.Second, want: "unexpected response"},
-		"formed meanwhile":       {peers: answers(func(a *core.JoinAnswer) core.Message { a.Cluster = 5; return a }), took: 12 * time.Second, want: "still forming"},
+		"forms":                   {peers: [2]joinPeer{{knows: 18}, empty}, want: "born 18, 3 voters"},
+		"with an earlier release": {peers: [2]joinPeer{empty, {knows: 17}}, took: 12 * time.Second, want: "runs a release before"},
+		"joins":                   {peers: [2]joinPeer{formed, {change: notYet}}, change: noCluster, want: "born 18, 1 voters"},
+		"joins both":              {peers: [2]joinPeer{formed, formed}, want: "born 18, 1 voters"},
+		"witness":                 {peers: [2]joinPeer{formed, empty}, change: witness, want: "born 18, 1 voters"},
+		"two clusters":            {peers: [2]joinPeer{formed, {cluster: 6, knows: 18}}, want: "different clusters"},
+		"must not form":           {peers: [2]joinPeer{empty, empty}, change: noCluster, want: "injected"},
+		"finds no cluster":        {peers: answers(notYet), change: noCluster, took: refusalMax + joinAgain, want: "injected"},
+		"refused":                 {peers: [2]joinPeer{refusing, refusing}, took: refusalMax + joinAgain, want: "check --peers and --node"},
+		"refused, must not form":  {peers: [2]joinPeer{refusing, refusing}, change: noCluster, took: refusalMax + joinAgain, want: "check --peers and --node"},
+		"not yet":                 {peers: answers(notYet), took: 12 * time.Second, want: "node 1: not yet"},
+		"no answer":               {peers: answers(func(*core.JoinAnswer) core.Message { return nil }), took: 12 * time.Second, want: "node 1: EOF"},
+		"another message":         {peers: answers(func(*core.JoinAnswer) core.Message { return &core.Meet{} }), took: 12 * time.Second, want: "unexpected response"},
+		"another process":         {peers: answers(func(a *core.JoinAnswer) core.Message { a.Peer.Incarnation++; return a }), took: 12 * time.Second, want: "unexpected response"},
+		"formed meanwhile":        {peers: answers(func(a *core.JoinAnswer) core.Message { a.Cluster = 5; return a }), took: 12 * time.Second, want: "still forming"},
 	} {
 		simulateCase(t, name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 12*time.Second-1)

@@ -37,7 +37,7 @@ func TestLinksFollowTheFailureTimeout(t *testing.T) {
 	check(7000)
 
 	// A new process of node 1 must wait for the lease of the silent one, but is not rejected as a clone.
-	h := wire.Hello{Oldest: wire.VersionMin, Newest: wire.Version, Cluster: 5, Calls: 2, Purpose: wire.ForProbe, Peer: a.self}
+	h := wire.Hello{Oldest: wire.VersionMin, Newest: wire.Version, Knows: core.ClusterVersion, Cluster: 5, Calls: 2, Purpose: wire.ForProbe, Peer: a.self}
 	h.Peer.Incarnation++
 	for _, c := range []struct {
 		silence core.Time

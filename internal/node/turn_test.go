@@ -218,14 +218,15 @@ func TestBarrierTakesOverAllThatDataLoopsOwe(t *testing.T) {
 		s.deliver(b, []shard.Event{message}, 7)
 		m.disks.unsynced[0].start([]core.Write{{Stream: 1}}, false)
 		m.disks.unsynced[0].carry()
-		m.ask(&request.Request{Appends: make([]core.Append, 10), Settles: make([]core.Settle, 20)})
+		m.ask(&request.Append{Appends: make([]core.Append, 10)})
+		m.ask(&request.Settle{Settles: make([]core.Settle, 20)})
 		check(t, "messages", list(s.data[0].inbox.messages.Load(), s.data[1].inbox.messages.Load(), s.control.inbox.ready.Load()), "35 35 false")
 		s.queue(shard.Event{Gone: true})
 		s.queue(message)
 		s.control.take(false)
 		got := &s.control.batch
 		check(t, "batch", list(len(got.events), got.wrote, slices.Equal(got.debts, []debt{{a, 100}, {b, 7}}), s.barrier.Load(),
-			s.data[0].inbox.ready.Load(), s.data[0].inbox.messages.Load()), "15 [1] true false false 0")
+			s.data[0].inbox.ready.Load(), s.data[0].inbox.messages.Load()), "17 [1] true false false 0")
 		m.Close()
 		s.queue(message)
 		check(t, "after Close", list(s.data[0].inbox.ready.Load(), s.control.inbox.ready.Load()), "false false")
@@ -257,12 +258,12 @@ func TestHelperStopsAfterItsShareOrWithTheLoops(t *testing.T) {
 	wake := m.loops.control.inbox.wake
 	m.script.turn = func(_ core.Now, _ []shard.Event, out *turn) { out.Posts = append(out.Posts, shard.Event{}) }
 	m.Work().Begin()
-	m.ask(&request.Request{})
+	m.ask(&request.Resume{})
 	check(t, "woken before End", signaled(wake), false)
 	m.Work().End(nil)
 	check(t, "after End", list(len(m.script.events()), m.done.Load(), signaled(wake)), list(helpRoundsMax, helpRoundsMax+1, true))
 	m.loops.ended = true
-	m.ask(&request.Request{})
+	m.ask(&request.Resume{})
 	m.help(helper{})
 	check(t, "after the loops have ended", list(len(m.script.events()), signaled(wake)), list(helpRoundsMax, true))
 
@@ -294,15 +295,16 @@ func TestHelpersHandOffAtTheLimitsOfPressure(t *testing.T) {
 	}
 }
 
-// setFields returns the names of the fields that a request has set.
-func setFields(a request.Request) string {
-	var names []string
-	for field, value := range reflect.ValueOf(*a).Fields() {
-		if !value.IsZero() {
+// describeRequest returns the type of a request and the names of the fields that it has set.
+func describeRequest(r request.Request) string {
+	v := reflect.ValueOf(r).Elem()
+	names := []string{v.Type().Name()}
+	for field, value := range v.Fields() {
+		if !value.IsZero() && field.Name != "Args" {
 			names = append(names, field.Name)
 		}
 	}
-	return strings.Join(slices.Sorted(slices.Values(names)), " ")
+	return strings.Join(names, " ")
 }
 
 // lastAsk returns the only event in an idle node's inbox, which must be a request.
@@ -319,44 +321,44 @@ func TestEachCallOfTheBrokerAPIBecomesOneRequest(t *testing.T) {
 	m := idle(t, setup{})
 	s, l, q, c, done := m.Streams(), m.Log(), m.Queue(), m.Cluster(), func(error) {}
 	for want, call := range map[string]func(){
-		"Define":           func() { s.Define(core.Definition{}, nil) },
-		"Track":            func() { s.Track(core.TrackRequest{}, nil) },
-		"IfID Name Remove": func() { s.Remove("a", 1, nil) },
-		"Read":             func() { l.Read(core.Read{}, nil) },
-		"Find":             func() { l.Find(core.Find{}, nil) },
-		"Trim":             func() { l.Trim(core.Trim{}, nil) },
-		"Question":         func() { l.Ask(core.Question{}, nil) },
-		"Done Expire":      func() { m.ExpireProducers(core.ProducerExpiry{}, nil) },
-		"Done SurveyLed":   func() { m.SurveyLed(func(*core.Stream, *core.Survey) {}, done) },
-		"Attach":           func() { q.Attach(core.Attach{}, nil, nil) },
-		"Credit":           func() { q.Credit(core.Credit{}) },
-		"Settles":          func() { q.Settle(make([]core.Settle, 1)) },
-		"Detach":           func() { q.Detach(1, 1, nil) },
-		"Detach Done":      func() { q.DetachGracefully(1, 1, done) },
-		"Inspect":          func() { q.Inspect(1, nil) },
-		"Purge":            func() { q.Purge(core.PurgeAsk{Stream: 1}, nil) },
-		"Adopt":            func() { q.Adopt(core.Adoption{}, nil) },
-		"Put":              func() { c.Put([]core.Change{}, nil) },
-		"Move Name":        func() { c.Move("a", []core.NodeID{1}, nil) },
-		"Sync":             func() { c.Sync(nil) },
-		"Confirm":          func() { c.Confirm(nil) },
-		"Operate":          func() { m.Members().Operate(core.Operation{}, nil) },
-		"Remains":          func() { m.Members().Remains("a", nil) },
-		"Copying":          func() { m.Copying(core.Copying{}) },
-		"KeepSettled":      func() { m.KeepSettled(1, nil) },
-		"Resume":           m.Resume,
-		"Limit":            func() { m.LimitWrites(core.WriteLimit{}, nil) },
+		"Define":               func() { s.Define(core.Definition{}, nil) },
+		"Track":                func() { s.Track(core.TrackRequest{}, nil) },
+		"Remove Name IfID":     func() { s.Remove("a", 1, nil) },
+		"Read":                 func() { l.Read(core.Read{}, nil) },
+		"Find":                 func() { l.Find(core.Find{}, nil) },
+		"Trim":                 func() { l.Trim(core.Trim{}, nil) },
+		"Question":             func() { l.Ask(core.Question{}, nil) },
+		"ExpireProducers Done": func() { m.ExpireProducers(core.ProducerExpiry{}, nil) },
+		"SurveyLed Each Done":  func() { m.SurveyLed(func(*core.Stream, *core.Survey) {}, done) },
+		"Attach":               func() { q.Attach(core.Attach{}, nil, nil) },
+		"Credit":               func() { q.Credit(core.Credit{}) },
+		"Settle Settles":       func() { q.Settle(make([]core.Settle, 1)) },
+		"Detach":               func() { q.Detach(1, 1, nil) },
+		"Detach Done":          func() { q.DetachGracefully(1, 1, done) },
+		"Inspect":              func() { q.Inspect(1, nil) },
+		"Purge":                func() { q.Purge(core.PurgeAsk{Stream: 1}, nil) },
+		"Adopt":                func() { q.Adopt(core.Adoption{}, nil) },
+		"Put Changes":          func() { c.Put([]core.Change{}, nil) },
+		"Move Name To":         func() { c.Move("a", []core.NodeID{1}, nil) },
+		"Sync":                 func() { c.Sync(nil) },
+		"Confirm":              func() { c.Confirm(nil) },
+		"Operate":              func() { m.Members().Operate(core.Operation{}, nil) },
+		"Remains Name":         func() { m.Members().Remains("a", nil) },
+		"LimitCopying":         func() { m.Copying(core.Copying{}) },
+		"KeepSettled For":      func() { m.KeepSettled(1, nil) },
+		"Resume":               m.Resume,
+		"Limit":                func() { m.LimitWrites(core.WriteLimit{}, nil) },
 	} {
 		call()
-		check(t, "request", setFields(m.lastAsk(t)), want)
+		check(t, "request", describeRequest(m.lastAsk(t)), want)
 	}
 	c.SyncFor(0, nil)
-	check(t, "sync without a stream", m.lastAsk(t).SyncFor, core.CatalogStream+1)
+	check(t, "sync without a stream", m.lastAsk(t).(*request.Sync).For, core.CatalogStream+1)
 
 	as := []core.Append{{Token: 1, Records: []core.Record{{Stamp: -1, Value: make([]byte, 4*mebibyte)}}}}
 	l.Append(as)
 	as[0].Token = 2
-	sent := m.lastAsk(t).Appends[0]
+	sent := m.lastAsk(t).(*request.Append).Appends[0]
 	check(t, "large append is copied and encoded", list(sent.Token, sent.Batch != nil, as[0].Batch != nil), "1 true false")
 }
 
@@ -367,10 +369,10 @@ func TestResultsIncludeWhatOnlyTheDiskKnows(t *testing.T) {
 		check(t, "result", got, want)
 	}
 	m.Log().Survey(core.SurveyAsk{Stream: 3}, func(s core.Survey, err error) { got = list(s.Bytes, err) })
-	m.lastAsk(t).SurveyDone(core.Survey{}, errInjected)
+	m.lastAsk(t).(*request.Survey).Done(core.Survey{}, errInjected)
 	expect("30 injected failure")
 	m.Log().Progress(core.ProgressAsk{}, func(_ core.ProgressReport, err error) { got = list(err) })
-	m.lastAsk(t).ProgressDone(core.ProgressReport{})
+	m.lastAsk(t).(*request.Progress).Done(core.ProgressReport{})
 	expect(nil)
 
 	tiered := func(id core.StreamID) *core.TierFigures {
@@ -378,13 +380,13 @@ func TestResultsIncludeWhatOnlyTheDiskKnows(t *testing.T) {
 	}
 	figures := []core.Figures{{Stream: 4}, {Stream: 5, Tier: tiered(5)}}
 	m.Log().Figures(nil)
-	m.lastAsk(t).AddFigures(figures)
+	m.lastAsk(t).(*request.Figures).Add(figures)
 	check(t, "figures", list(figures[0].Bytes, figures[1].Bytes, figures[1].Tier.PendingBytes), "40 50 5")
 	m.Tiered(core.TierPoll{}, func(all []*core.TierFigures) { got = list(all[0].PendingBytes, all[0].PendingBytesMin) })
-	m.lastAsk(t).TieredDone([]*core.TierFigures{tiered(6)})
+	m.lastAsk(t).(*request.ListTiered).Done([]*core.TierFigures{tiered(6)})
 	expect("6 9")
 	m.Tier(core.TierRequest{}, func(f *core.TierFigures, _ error) { got = list(f.PendingBytes) })
-	m.lastAsk(t).TierDone(tiered(7), nil)
+	m.lastAsk(t).(*request.Tier).Done(tiered(7), nil)
 	expect(7)
 
 	for id, disk := range []core.DiskID{102, 102, 101, 102} {
@@ -392,7 +394,7 @@ func TestResultsIncludeWhatOnlyTheDiskKnows(t *testing.T) {
 	}
 	for id, want := range map[core.NodeID]int{1: 0, 2: 40} {
 		m.Members().Leaving(id, func(l core.Leaving, _ error) { got = list(l.Bytes) })
-		m.lastAsk(t).LeavingDone(core.Leaving{}, nil)
+		m.lastAsk(t).(*request.Leaving).Done(core.Leaving{}, nil)
 		expect(want)
 	}
 }
@@ -412,7 +414,7 @@ func TestQuestionGoesFromLongerToShorterPrefixes(t *testing.T) {
 	for answerer, want := range map[string]string{"a/": "[a/b a/] a/ ok", "x": "[a/b a/ a]  unavailable"} {
 		asked = nil
 		m.question(shard.Question{Stream: &core.Stream{Definition: core.Definition{Name: "a/b"}}, Body: []byte(answerer)})
-		a := m.lastAsk(t).Answered
+		a := m.lastAsk(t).(*request.Answer).Args
 		check(t, "question", list(asked, string(a.Body), core.KindOf(a.Err)), want)
 	}
 }
@@ -468,7 +470,7 @@ func TestRequestsWaitForCurrentMetadataAndForTheLoop(t *testing.T) {
 		defer cancel()
 		check(t, "stuck loop", list(m.Turn(ctx), m.HandOver(ctx)), list(errInjected, errInjected))
 		m.script.turn = func(_ core.Now, in []shard.Event, _ *turn) {
-			if a := in[len(in)-1].Ask; a.Stop {
+			if a, ok := in[len(in)-1].Ask.(*request.Stop); ok {
 				a.Done(errEnded)
 			}
 		}

@@ -408,7 +408,7 @@ func (m *member) run(do func(out *shard.Turn)) {
 	m.script.mu.Lock()
 	m.script.do = append(m.script.do, do)
 	m.script.mu.Unlock()
-	m.ask(&request.Request{})
+	m.ask(&request.Resume{})
 }
 
 // sync waits until the loop has worked off what came before.

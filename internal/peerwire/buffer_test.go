@@ -46,7 +46,7 @@ func TestBufferFramesReferencesAtAnyPosition(t *testing.T) {
 			if rapid.Bool().Draw(t, "ends with a payload") && len(payloads) > 0 {
 				m = &core.Request{Body: &core.Enter{Batch: payloads[0]}}
 			}
-			if err := b.Add(Version, m); err != nil {
+			if err := b.Add(m); err != nil {
 				t.Fatal(err)
 			}
 			sent = append(sent, m)
@@ -81,7 +81,7 @@ func TestBufferRefersOnlyToLargeImmutablePayloads(t *testing.T) {
 		"large batch":     {&core.Request{Body: &core.Enter{Batch: make([]byte, pace.LargeBytes)}}, 18}, // nine frames
 	} {
 		var b Buffer
-		b.Add(Version, c.m)
+		b.Add(c.m)
 		if parts := b.Seal(Version, core.LaneBulk); len(parts) != c.parts {
 			t.Errorf("%s: %d slices, want %d", name, len(parts), c.parts)
 		}
@@ -91,12 +91,12 @@ func TestBufferRefersOnlyToLargeImmutablePayloads(t *testing.T) {
 func TestBufferIsUnchangedByARejectedMessage(t *testing.T) {
 	var b Buffer
 	sent := []core.Message{appendOf(randomBytes(5000)), appendOf(randomBytes(6000))}
-	b.Add(Version, sent[0])
+	b.Add(sent[0])
 	mebibyte := make([]byte, 1<<20)
-	if err := b.Add(Version, appendOf(slices.Repeat([][]byte{mebibyte}, MessageMax>>20)...)); err == nil {
+	if err := b.Add(appendOf(slices.Repeat([][]byte{mebibyte}, MessageMax>>20)...)); err == nil {
 		t.Error("a message above the limit was accepted")
 	}
-	b.Add(Version, sent[1])
+	b.Add(sent[1])
 	got, _ := cutAll(t, bytes.Join(b.Seal(Version, core.LaneBulk), nil), core.LaneBulk, 1000)
 	if !reflect.DeepEqual(got, sent) {
 		t.Error("the received messages differ from those accepted")

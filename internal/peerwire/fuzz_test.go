@@ -70,7 +70,7 @@ func FuzzCut(f *testing.F) {
 		if bulk {
 			l = core.LaneBulk
 		}
-		a := Assembler{Version: Version, Interleaved: bulk}
+		a := Assembler{Interleaved: bulk}
 		for {
 			fr, size, need, err := Cut(b, Version, l)
 			if err != nil {
@@ -127,7 +127,7 @@ func BenchmarkDecodeBatch(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		f, _, _, _ := Cut(buf, Version, core.LaneBulk)
-		a := Assembler{Version: Version}
+		a := Assembler{}
 		if _, err := a.Add(f); err != nil {
 			b.Fatal(err)
 		}

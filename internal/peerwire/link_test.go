@@ -159,7 +159,7 @@ func TestEveryMessageComesBackAsItWasSent(t *testing.T) {
 			if again := Append(nil, got); !bytes.Equal(again, b) {
 				t.Fatalf("the same message has other bytes: %x, %x", again, b)
 			}
-			old := len(appendFor(nil, versionAdded-1, m)) // where added fields begin
+			old := len(b) - len(appendAdded(nil, m)) // where added fields begin
 			for cut := range len(b) {
 				less, err := Decode(b[:cut])
 				if err == nil && (cut < old || !bytes.Equal(Append(nil, less), b[:cut])) { // else it has fewer added fields
@@ -204,7 +204,7 @@ func TestEveryBodyHasItsKind(t *testing.T) {
 
 // cutAll reads frames as a connection does, a few bytes at a time.
 func cutAll(t require, b []byte, l core.Lane, step int) (ms []core.Message, frames int) {
-	a := Assembler{Version: Version}
+	a := Assembler{}
 	var have []byte
 	var used [][]byte
 	for len(b) > 0 || len(have) > 0 {
@@ -277,7 +277,7 @@ func TestAMessageAboveTheLimitIsRefusedAndNothingIsSent(t *testing.T) {
 
 func TestPartsAboveTheLimitAreRefused(t *testing.T) {
 	for _, c := range []struct{ size, accepted int }{{1 << 20, MessageMax >> 20}, {0, partsMax(MessageMax)}} {
-		a, part := Assembler{Version: Version}, Frame{framePart, make([]byte, c.size)}
+		a, part := Assembler{}, Frame{framePart, make([]byte, c.size)}
 		for i := range c.accepted + 1 {
 			if _, err := a.Add(part); (err == nil) != (i < c.accepted) {
 				t.Fatalf("part %d of %d bytes: error %v", i+1, c.size, err)
@@ -287,7 +287,7 @@ func TestPartsAboveTheLimitAreRefused(t *testing.T) {
 }
 
 func TestFramesOutOfPlaceAreRefused(t *testing.T) {
-	a := Assembler{Version: Version}
+	a := Assembler{}
 	if _, err := a.Add(Frame{frameLast, nil}); err == nil {
 		t.Error("an end without a beginning is accepted")
 	}
@@ -381,9 +381,6 @@ func TestAddedFieldsOfNewerProgramsAreSkipped(t *testing.T) {
 	b := wire.Append(Append(nil, m), func(c *wire.Coder) { wire.Uint(c, 99, &number) })
 	if got, err := Decode(b); err != nil || !reflect.DeepEqual(got, m) {
 		t.Errorf("got %#v, %v", got, err)
-	}
-	if _, err := Decode(b, 6); err == nil {
-		t.Error("version 6 has no added fields, and they are accepted")
 	}
 	if _, err := Decode(b[:len(b)-1]); err == nil {
 		t.Error("half a field is accepted")

@@ -24,7 +24,7 @@ type testConnection struct {
 
 func newTestConnection(t *testing.T, version uint8, l core.Lane) *testConnection {
 	return &testConnection{t: t, SendQueue: SendQueue{Version: version, Lane: l},
-		assembler: Assembler{Version: version, Interleaved: Interleaves(version, l)}}
+		assembler: Assembler{Interleaved: Interleaves(l)}}
 }
 
 func (c *testConnection) add(messages ...core.Message) {
@@ -82,9 +82,8 @@ func TestSmallMessagesPassLargeOnesOfOtherStreams(t *testing.T) {
 		lane    core.Lane
 		want    []int
 	}{
-		"bulk lane":       {Version, core.LaneBulk, []int{3, 0, 2, 1, 4, 5, 6}},
-		"control lane":    {Version, core.LaneControl, []int{0, 1, 2, 3, 4, 5, 6}},
-		"earlier release": {versionFragments - 1, core.LaneBulk, []int{0, 1, 2, 3, 4, 5, 6}},
+		"bulk lane":    {Version, core.LaneBulk, []int{3, 0, 2, 1, 4, 5, 6}},
+		"control lane": {Version, core.LaneControl, []int{0, 1, 2, 3, 4, 5, 6}},
 	} {
 		conn := newTestConnection(t, c.version, c.lane)
 		conn.add(sent[0])
@@ -173,7 +172,7 @@ func TestInvalidFragmentsAreRejected(t *testing.T) {
 		{[]Frame{part, announced(3)}, "unexpected frame type"},
 		{[]Frame{announced(3), part, fragment}, "unexpected frame type"},
 	} {
-		a := Assembler{Version: Version, Interleaved: true}
+		a := Assembler{Interleaved: true}
 		for i, f := range c.frames {
 			if _, err := a.Add(f); (err != nil) != (i == len(c.frames)-1) || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("frame %d of %v: got the error %v, want %q for the last one", i, c.frames, err, c.want)
@@ -186,7 +185,7 @@ func TestInvalidFragmentsAreRejected(t *testing.T) {
 }
 
 func TestAnnouncedSizeIsAllocatedOnlyAsFragmentsArrive(t *testing.T) {
-	a := Assembler{Version: Version, Limit: core.PeerMessageBytesMax, Interleaved: true}
+	a := Assembler{Limit: core.PeerMessageBytesMax, Interleaved: true}
 	a.Add(announced(core.PeerMessageBytesMax))
 	data := randomBytes(20_000)
 	for piece := range slices.Chunk(data, 100) {

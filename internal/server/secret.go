@@ -74,7 +74,7 @@ func (c *config) guard(log *slog.Logger) (g guard, err error) {
 	}
 	if text != "" {
 		if previous == "" {
-			g.server, g.client = secret.TLSWithRaw(decodeSecret(text), text)
+			g.server, g.client = secret.TLS(decodeSecret(text))
 		} else {
 			log.Warn("previous cluster secret is still accepted; restart without it once all nodes have the new one")
 			g.server, g.client = secret.RotatingTLS(decodeSecret(text), previous)

@@ -232,36 +232,6 @@ func TestLastNodeToReturnGetsTheWholeRepairDelay(t *testing.T) {
 	}
 }
 
-func TestUpgradedClusterRepairsOnlyAfterItIsTurnedOn(t *testing.T) {
-	report := runWith(5, 1, nil, "", func(r *runner) {
-		s := &repairStory{runner: r, t: t, victim: r.w.Nodes[4]}
-		r.w.light, r.w.older, r.w.opt.RaiseAfter = true, core.RepairVersion-1, core.Second
-		sub := r.subject("log", core.Majority(3), false)
-		if sub.at = []core.NodeID{s.victim.ID}; !r.begin() || !r.define(sub) {
-			return
-		}
-		for _, n := range r.w.Nodes {
-			s.stop(n)
-			s.resume(n)
-			r.w.Until(10*core.Second, r.allMembers)
-		}
-		n := r.w.Nodes[0]
-		if !r.w.Until(10*core.Second, func() bool { return n.Version == core.ClusterVersion }) {
-			t.Fatalf("the cluster version is %d", n.Version)
-		}
-		if d, on := n.Docs[core.RepairDelayKey]; on {
-			t.Fatalf("the upgrade has set the repair delay to %s ms", d.Value)
-		}
-		s.stop(s.victim)
-		s.nothingMovesFor(2*planningSlack, "after the failure")
-		r.setRepairDelay(core.Second)
-		s.await(core.RepairCompleted, 3*planningSlack)
-	})
-	for _, f := range report.Broken {
-		t.Error(f)
-	}
-}
-
 // The names under which runRepairs counts what its outages led to.
 const (
 	repairStarted     = "repair started"

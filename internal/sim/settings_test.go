@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"strings"
 	"testing"
 
 	"trine/internal/core"
@@ -234,29 +233,5 @@ func TestEnablingFlushesProtectsEarlierRecords(t *testing.T) {
 				t.Errorf("the master has %d of 10 records; findings: %v", end, r.broken)
 			}
 		})
-	}
-}
-
-func TestModeChangeIsRefusedWhileTheFirstReleaseRuns(t *testing.T) {
-	t.Parallel()
-	w := NewWorld(1, 3)
-	w.older = 1
-	r := &runner{w: w}
-	if !r.begin() {
-		t.Fatal(r.broken)
-	}
-	define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.Mirror(3, core.FlushLazy)})
-	for _, n := range w.Nodes {
-		n.Kill("upgrade")
-		r.start(n)
-		r.awaitInSync("s")
-		if err := changePolicy(n, "s", core.Mirror(3, core.FlushEach)); err != nil {
-			t.Errorf("change of the flush policy with %d upgraded nodes: %v", n.ID, err)
-		}
-		err := changePolicy(n, "s", core.Majority(3))
-		refused := err != nil && strings.Contains(err.Error(), "runs release 0.1.0")
-		if allUpgraded := n.ID == 3; allUpgraded && err != nil || !allUpgraded && !refused {
-			t.Errorf("change of the mode with %d upgraded nodes: %v", n.ID, err)
-		}
 	}
 }

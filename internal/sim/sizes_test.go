@@ -9,10 +9,8 @@ import (
 	"trine/internal/journal/vfs"
 )
 
-// startBeforeLargeEntries starts three nodes that accept only core.LegacyPeerMessageBytesMax from each other.
-func startBeforeLargeEntries(t *testing.T) *World {
+func startThreeNodes(t *testing.T) *World {
 	w := NewWorld(1, 3)
-	w.older = core.LargeEntriesVersion - 1
 	for _, n := range w.Nodes {
 		if err := n.Start(); err != nil {
 			t.Fatal(err)
@@ -46,15 +44,15 @@ func recordOfSize(stream core.StreamID, size int) core.Append {
 }
 
 func TestOversizeWritesAreRefusedWithoutAffectingOthers(t *testing.T) {
-	w := startBeforeLargeEntries(t)
+	w := startThreeNodes(t)
 	id := define(t, w, w.Nodes[0], core.Definition{Name: "s", Policy: core.Majority(3), At: []core.NodeID{1, 2, 3}}).ID
 	ledEverywhere(w, "s")
-	huge := make([]byte, core.EntryLimit(w.older)+1)
+	huge := make([]byte, core.EntryBytesMax+1)
 	for _, n := range w.Nodes[:2] {
 		errs := appendAll(t, w, n, recordOfSize(id, 1), core.Append{Stream: id, Batch: huge},
 			core.Append{Stream: id, Records: []core.Record{{Headers: []core.Header{{Key: "x-death", Value: huge}}}}}, recordOfSize(id, 1))
 		if errs[0] != nil || errs[3] != nil || core.KindOf(errs[1]) != core.TooLarge || core.KindOf(errs[2]) != core.TooLarge ||
-			!strings.Contains(errs[1].Error(), "trine cluster raise") {
+			!strings.Contains(errs[1].Error(), "exceed the limit") {
 			t.Errorf("node %d: %v", n.ID, errs)
 		}
 	}
@@ -69,8 +67,8 @@ func TestOversizeWritesAreRefusedWithoutAffectingOthers(t *testing.T) {
 }
 
 func TestLargeDeliveriesAndReadsFitIntoMessagesBetweenNodes(t *testing.T) {
-	w := startBeforeLargeEntries(t)
-	const count, size = 3, core.LegacyPeerMessageBytesMax/3 + 1
+	w := startThreeNodes(t)
+	const count, size = 3, 22 << 20
 	queue := define(t, w, w.Nodes[0], core.Definition{Name: "q", Policy: core.Single(core.FlushLazy), At: []core.NodeID{1},
 		Queue: &core.QueueSettings{TTLMs: -1, DeliveryLimit: -1}})
 	ledEverywhere(w, "q")
@@ -90,6 +88,9 @@ func TestLargeDeliveriesAndReadsFitIntoMessagesBetweenNodes(t *testing.T) {
 		Done: func(a []core.ReadAnswer) { answers = a }})
 	if !w.Until(10*core.Second, func() bool { return answers != nil }) || answers[0].Err != nil || len(answers[0].Batches) == 0 {
 		t.Errorf("the read returned %d answers, or no batch", len(answers))
+	}
+	if w.largest >= 2*size {
+		t.Errorf("a message between nodes had %d bytes, want one record at most", w.largest)
 	}
 }
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"reflect"
 	"slices"
 	"testing"
 
@@ -21,7 +22,7 @@ func TestReplicaOnStalledDiskIsNotLeftAlone(t *testing.T) {
 	w.Run(3 * core.Second)
 	ask := func(a request.Request) (err error) {
 		done := false
-		a.Done = func(e error) { err, done = e, true }
+		reflect.ValueOf(a).Elem().FieldByName("Done").Set(reflect.ValueOf(func(e error) { err, done = e, true }))
 		w.Nodes[0].Ask(a)
 		if !w.Until(5*core.Second, func() bool { return done }) {
 			t.Fatal("no answer")

@@ -188,6 +188,7 @@ func (l *wire) sendOn(from *Node, connection int, m core.Message) {
 	if l.physical {
 		l.write(&p)
 	}
+	l.w.largest = max(l.w.largest, len(p.data))
 	switch m := m.(type) {
 	case *core.Filled:
 		l.w.filled += len(p.data)

@@ -44,6 +44,7 @@ type World struct {
 	ampleMemory bool            // tails have their default size, whatever the seed
 	opt         shard.Options   // of every node
 	older       int             // the newest cluster version that each node's first run knows; 0: it knows all
+	largest     int             // the size of the largest message between nodes
 	witness     core.NodeID     // the node that votes and keeps no messages; 0: none
 	spare       core.NodeID     // a second witness; 0: none
 	filled      int             // bytes of bodies that copies were sent

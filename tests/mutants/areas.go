@@ -31,7 +31,7 @@ var areas = []area{
 	{"status", []string{"core/forecast", "core/progress.go"}, []string{"core/forecast", "core/shard", "sim"}},
 	{"standby", []string{"standby"}, simulated},
 	{"queue", []string{"core/queue"}, simulated},
-	{"metadata", []string{"core/catalog", "core/propagation", "core/recovery"}, simulated},
+	{"metadata", []string{"core/catalog", "core/planner", "core/propagation", "core/recovery"}, simulated},
 	{"shard", []string{"core/shard", "core/shard/*"}, simulated},
 	{"records", []string{"core", "core/*"}, []string{"core/wire", "core/queue", "core/catalog", "core/shard", "peerwire", "sim"}},
 	{"journal", []string{"journal", "journal/vfs/osfs*.go", "journal/vfs/mapping_linux.go", "journal/vfs/owner.go",

@@ -90,17 +90,17 @@ var knownBugs = []knownBug{
 	},
 	{
 		"the last in-sync replica does not wait for an eligible one", "TestSeedsSurviveTheLossOfOneCache",
-		"internal/core/catalog/eligible.go", "Catalog.leaveInSync",
+		"internal/core/catalog/eligible.go", "elections.leaveInSync",
 		"s.BelowMinInSync()", "false",
 	},
 	{
 		"a move does not wait for a partial replica", "TestSeedsMoveReplicasSafely",
-		"internal/core/catalog/move.go", "Catalog.arrived",
+		"internal/core/catalog/move.go", "moves.arrived",
 		"st.awaitsBackfill(m)", "false",
 	},
 	{
 		"moves are planned without regard to their size", "TestSeedsMoveReplicasSafely",
-		"internal/core/catalog/space.go", "planner.withRoom",
+		"internal/core/planner/space.go", "planner.withRoom",
 		"lacking <= 0", "true",
 	},
 	{

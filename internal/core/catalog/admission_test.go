@@ -155,12 +155,12 @@ func TestReplicaThatWasInSyncIsNotWithdrawn(t *testing.T) {
 	r.wantNodes("s", 1, 2)
 }
 
-func TestWaitingMoveNeitherEndsNorBlocksOthers(t *testing.T) {
+func TestWaitingMoveEndsWhenItsTargetIsDrained(t *testing.T) {
 	r := newAdmissionCluster(t, core.Mirror(1, core.FlushEach), "s")
 	r.request(Move("s", []core.NodeID{2}))
 	r.planWith(0)
-	if s := r.c.ByName("s"); s.To == nil || r.c.planner(r.with).inProgress() != 0 {
-		t.Fatalf("the waiting move has ended, or counts as being in progress: %s", r.c.DescribeStream(s.ID))
+	if s := r.c.ByName("s"); s.To == nil {
+		t.Fatalf("the waiting move has ended: %s", r.c.DescribeStream(s.ID))
 	}
 	r.request(Drain(core.Draining{Node: 2}))
 	r.planWith(1000 * mib)

@@ -17,7 +17,7 @@ func TestCensusReplacesTheExaminationOfAllReplicas(t *testing.T) {
 	r.must(Fence(r.c.nodes[3].Peer))
 	want, _ := planner.Plan(r.c.View(), r.with)
 	census, calls := planner.NewCensus(r.c.View(), r.with), 1
-	for !r.c.Count(census, r.with, 4) {
+	for !census.Count(r.c.View(), r.with, 4) {
 		calls++
 	}
 	r.with.Census = census

@@ -148,7 +148,7 @@ func TestElectionsKeepCommittedEntries(t *testing.T) {
 					eligible = append(eligible, m.Node)
 				}
 			}
-			if s.Leader != c.leader || !slices.Equal(inSync, c.elections().inSync) || !slices.Equal(eligible, c.eligible) {
+			if s.Leader != c.leader || !slices.Equal(inSync, c.inSync) || !slices.Equal(eligible, c.eligible) {
 				t.Errorf("got %s, want the leader %d, %v in sync and %v eligible", e.c.DescribeStream(s.ID), c.leader, c.inSync, c.eligible)
 			}
 			if got := s.Awaited(func(m core.Member) bool { return e.c.standing(m.Disk) }); !slices.Equal(got, c.awaited) {

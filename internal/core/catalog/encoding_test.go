@@ -36,31 +36,6 @@ func TestSettingsSurviveCommandsAndCheckpoints(t *testing.T) {
 				t.Errorf("%s: got %+v with %+v, want %+v with %+v", name, got.Definition, got.Queue, want, want.Queue)
 			}
 		}
-		for _, change := range []core.Change{define, alter} {
-			if got := SetsQueueOptions([]core.Change{{Key: "k"}, change}); got != (want.Queue != &plainQueue) {
-				t.Errorf("SetsQueueOptions is %v for %+v", got, want.Queue)
-			}
-		}
-	}
-}
-
-func TestChangesReportTheFeaturesThatTheyRequire(t *testing.T) {
-	plain, zoned := core.Majority(3), core.Majority(3).WithMinZones(2)
-	for i, c := range []struct {
-		change       core.Change
-		zones, links bool
-	}{
-		{core.Change{Stream: "s", To: "t", Alter: &core.Alteration{}}, false, false},
-		{core.Change{Define: &core.Definition{Policy: plain}}, false, false},
-		{core.Change{Define: &core.Definition{Policy: zoned}}, true, false},
-		{core.Change{Alter: &core.Alteration{Policy: &plain}}, false, false},
-		{core.Change{Alter: &core.Alteration{Policy: &zoned}}, true, false},
-		{core.Change{Define: &core.Definition{Origin: 1}}, false, true},
-		{core.Change{Key: core.ReadOnlyKey}, false, true},
-	} {
-		if cs := []core.Change{c.change}; SetsMinZones(cs) != c.zones || UsesLinks(cs) != c.links || SetsQueueOptions(cs) {
-			t.Errorf("change %d: zones %v, links %v, queue options %v", i, SetsMinZones(cs), UsesLinks(cs), SetsQueueOptions(cs))
-		}
 	}
 }
 
@@ -74,7 +49,7 @@ func roundTrip[T any](t *testing.T, fields func(*T, *wire.Coder), want T) {
 }
 
 func TestNumberedFieldsRoundTrip(t *testing.T) {
-	roundTrip(t, (*core.Arrangement).fields, wiretest.Filled[core.Arrangement]())
+	roundTrip(t, arrangementFields, wiretest.Filled[core.Arrangement]())
 	roundTrip(t, (*PartialChanges).fields, wiretest.Filled[PartialChanges]())
 	roundTrip(t, (*logReport).fields, logReport{wiretest.Filled[core.Peer](), []LogEnd{wiretest.Filled[LogEnd]()}})
 	roundTrip(t, (*inSyncUpdate).fields, inSyncUpdate{[]InSyncChange{wiretest.Filled[InSyncChange]()}})
@@ -160,7 +135,7 @@ func TestMalformedCommandsAreRefused(t *testing.T) {
 		enclose(removal, addition{change: &core.RoleChange{}}), enclose(removal, addition{check: true}),
 		enclose(Put(core.Peer{}, []core.Change{defineAs("s", 0)}), addition{check: true}),
 	}
-	for k := range laters {
+	for k := range introduced {
 		commands = append(commands, []byte{version, byte(k), 1, 0xff})
 	}
 	for _, s := range seeds() {
@@ -241,7 +216,7 @@ func TestCheckpointFieldsMustReferToWhatExists(t *testing.T) {
 		Partial: []core.DiskID{16}, Truncations: []core.Truncation{{Epoch: 1}}}}}
 	for want, group := range map[string]int{"witness assignment": 0, "unknown stream 7": 1, "stream 7 is unknown": 2, "truncations": 5, "partial": 6} {
 		fields := wire.Append(nil, func(w *wire.Coder) { c.checkpoint().fields()[group](w, foreign) })
-		if err := wire.Decode(fields, again(t, c).readFields); err == nil || !strings.Contains(err.Error(), want) {
+		if err := wire.Decode(fields, again(t, c).checkpoint().readFields); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -41,7 +41,7 @@ func seeds() [][]byte {
 		Arrange(core.Arrangement{Moves: []core.Relocation{{Stream: 5 << 16, Revision: 5, To: []core.NodeID{2, 1}, Repair: true}},
 			Repairs: []core.Repair{{Node: 3, State: core.RepairBlocked, Obstacles: []core.RepairObstacle{{Reason: core.RepairNoTarget}}}}}),
 		MarkPartial(PartialChanges{By: by, Partial: []core.StreamID{5 << 16}, Complete: []core.StreamID{5<<16 + 1}}),
-		Arrange(core.Arrangement{Moves: []core.Relocation{{Stream: 5 << 16, Revision: 5, Cancel: cancelStalled}},
+		Arrange(core.Arrangement{Moves: []core.Relocation{{Stream: 5 << 16, Revision: 5, Cancel: "the move makes no progress"}},
 			Rebalancing: &core.RepairObstacle{Reason: core.RepairNoSpace, Replicas: 1, Target: 2, Bytes: 7}}),
 		ReportLogs(by, []LogEnd{{Stream: 5 << 16, Epoch: 1, Index: 7, LogDetails: LogDetails{Impaired: true}}}),
 		UpdateInSync([]InSyncChange{{Stream: 5 << 16, Gen: 1, Epoch: 1, Disk: 32, Process: 2, Conflict: true}}),

@@ -146,7 +146,7 @@ func TestPlansEnd(t *testing.T) {
 			}
 		}
 		members := slices.DeleteFunc(slices.Clone(s.c.nodeIDs), func(id core.NodeID) bool { return s.c.nodes[id].draining })
-		want := votersFor(len(members))
+		want := min(5, (len(members)-1)|1) // the largest odd number
 		if len(members) == 5 && s.c.countZones(members) == 3 && slices.ContainsFunc(members, func(id core.NodeID) bool {
 			return s.c.inZone(members, id) == 3
 		}) {

@@ -90,19 +90,19 @@ func TestRebalancingWaitsForSpace(t *testing.T) {
 
 func TestPlannedMovesAreCanceled(t *testing.T) {
 	for reason, happen := range map[string]func(*repairCluster){
-		cancelNoSpace:    func(r *repairCluster) { r.measure(99 * mib) },
-		cancelTargetDown: func(r *repairCluster) { r.kill(4) },
-		cancelReturned: func(r *repairCluster) {
+		"the target has too little disk space": func(r *repairCluster) { r.measure(99 * mib) },
+		"the target is down":                   func(r *repairCluster) { r.kill(4) },
+		"the failed node has returned": func(r *repairCluster) {
 			r.start(1)
 			s := r.c.ByName("s")
 			r.must(InSync([]InSyncChange{{Stream: s.ID, Gen: s.Gen, Epoch: s.Epoch, Disk: r.c.nodes[1].Disk, Add: true}}))
 		},
-		cancelStalled: func(r *repairCluster) {
-			r.with.MovingFor = func(core.StreamID) core.Time { return moveStallMax + 1 }
+		"the move makes no progress": func(r *repairCluster) {
+			r.with.MovingFor = func(core.StreamID) core.Time { return 2*core.Minute + 1 }
 			if plan, _ := planner.Plan(r.c.View(), r.with); len(plan.Moves) > 0 {
 				r.t.Errorf("a long move that makes progress is canceled: %+v", plan.Moves)
 			}
-			r.with.Usage[4].Idle = moveStallMax + 1
+			r.with.Usage[4].Idle = 2*core.Minute + 1
 		},
 	} {
 		for _, p := range []core.Policy{core.Majority(3), core.InSync(3, 2, core.FlushLazy)} {

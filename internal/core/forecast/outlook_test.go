@@ -3,6 +3,7 @@ package forecast
 import (
 	"fmt"
 	"testing"
+
 	"trine/internal/core"
 )
 
@@ -126,7 +127,7 @@ func TestPromiseSaysWhichNodesMustReturn(t *testing.T) {
 
 func TestForecastAdmitsWhatTheAskedNodeCannotKnow(t *testing.T) {
 	mirror, quorum := core.Mirror(3, core.FlushEach), core.Majority(3)
-	silent := func(version int) change { return func(w *world) { w.nodes[2].Newest = version } }
+	silent := func(w *world) { w.nodes[2].Health.Reported = false }
 	for _, tt := range []struct {
 		name    string
 		world   world
@@ -134,10 +135,9 @@ func TestForecastAdmitsWhatTheAskedNodeCannotKnow(t *testing.T) {
 		unknown bool
 		loses   Loss
 	}{
-		{"a peer has not reported yet", newWorld(3, quorum, silent(healthReportsSince)), quiesced, true, LosesNothing},
-		{"an older peer never reports", newWorld(3, quorum, silent(healthReportsSince-1)), quiesced, false, LosesNothing},
-		{"a failed peer does not report", newWorld(3, mirror, silent(core.ClusterVersion), dead(3)), quiesced, false, LosesNothing},
-		{"a peer has reported", newWorld(3, quorum, silent(core.ClusterVersion), disk(3, core.DiskHealthy)), quiesced, false, LosesNothing},
+		{"a peer has not reported yet", newWorld(3, quorum, silent), quiesced, true, LosesNothing},
+		{"a failed peer does not report", newWorld(3, mirror, silent, dead(3)), quiesced, false, LosesNothing},
+		{"a peer has reported", newWorld(3, quorum, silent, disk(3, core.DiskHealthy)), quiesced, false, LosesNothing},
 		{"only others reach a replica", newWorld(3, mirror, cut(1, 3), unheard(3)), quiesced, true, LosesNothing},
 		{"no node reaches a replica", newWorld(3, mirror, unheard(3)), quiesced, false, LosesNothing},
 		{"the leader is not asked", newWorld(3, mirror), nil, true, LosesNothing},

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
 	"trine/internal/core"
 )
 
@@ -18,7 +19,8 @@ func cluster(n int, self core.NodeID, away ...core.NodeID) []core.NodeInfo {
 		if voter && up {
 			voting++
 		}
-		ns = append(ns, core.NodeInfo{Peer: core.Peer{Node: id, Disk: core.DiskID(id)}, Alive: up, Self: id == self, Voter: voter})
+		ns = append(ns, core.NodeInfo{Peer: core.Peer{Node: id, Disk: core.DiskID(id)}, Alive: up, Self: id == self, Voter: voter,
+			Health: core.Health{Reported: true}})
 	}
 	if n > 1 && voting < 2 && n != 2 || voting == 0 {
 		ns[self-1].Doubted = true

@@ -111,7 +111,7 @@ func TestForecast(t *testing.T) {
 		{"end of a cut fails", 3, kafka, changes{cut(3, 2)}, quiesced, ids{2}, Serving, LosesNothing, false},
 		{"a follower becomes isolated", 5, kafka, changes{allVote, cut(3, 4, 5)}, quiesced, ids{1}, ReadOnly, LosesNothing, false},
 		{"the only link is between isolated voters", 5, quorum, changes{allVote, cut(4, 3)}, quiesced, ids{1, 5}, Stopped, LosesNothing, false},
-		{"a voter has not been heard yet", 3, quorum, changes{func(w *world) { w.nodes[2].Newest = core.ClusterVersion }},
+		{"a voter has not been heard yet", 3, quorum, changes{func(w *world) { w.nodes[2].Health.Reported = false }},
 			quiesced, ids{2}, Serving, LosesNothing, true},
 		{"nearly full master", 3, core.Pair(2, 1, core.FlushEach), changes{func(w *world) { w.nodes[0].Cramped = true }},
 			quiesced, nil, ReadOnly, LosesNothing, false},

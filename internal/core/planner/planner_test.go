@@ -86,3 +86,15 @@ func TestNodeGetsOnlyTheReplicasThatFit(t *testing.T) {
 		t.Errorf("got the moves %+v, want one", plan.Moves)
 	}
 }
+
+func TestMoveThatAwaitsSpaceDoesNotUseUpTheLimit(t *testing.T) {
+	c, in := uneven(t)
+	apply(t, c, catalog.Move("s0", []core.NodeID{2}))
+	in.Most = 1
+	source, target := &core.DiskUsage{Free: 1 << 50}, &core.DiskUsage{Free: 1 << 40}
+	source.Streams = []core.StreamUsage{{Stream: c.ByName("s0").ID, Bytes: 1 << 45}}
+	in.Usage, in.UsageAt = map[core.NodeID]*core.DiskUsage{1: source, 2: target}, core.Revision(c.Applied())
+	if plan, _ := planner.Plan(c.View(), in); len(plan.Moves) != 1 || c.ByName("s0").To == nil {
+		t.Errorf("got the moves %+v, want one beside the waiting move", plan.Moves)
+	}
+}

@@ -171,7 +171,7 @@ func TestRecoveryWritesACheckpointThatCanBeReadAgain(t *testing.T) {
 
 func TestRecoveryRecordsTheLossesOfIncompleteStreams(t *testing.T) {
 	report := diskReport()
-	report.Streams[1].Tail[0].Data = stream.Enclose(core.SessionOf(1), 1, catalog.Raise(core.Raise{To: core.LossesVersion}))
+	report.Streams[1].Tail[0].Data = stream.Enclose(core.SessionOf(1), 1, catalog.Raise(core.Raise{To: 15}))
 	d := mustRead(t, report)
 	d.machine.Apply(9, catalog.Put(core.Peer{}, []core.Change{
 		{Define: &core.Definition{Name: "kept", Policy: core.Single(core.FlushEach), At: []core.NodeID{1}}},

@@ -20,8 +20,9 @@ func cluster(t *testing.T, defs ...core.Definition) *Disk {
 			t.Fatalf("%+v, %v", res, err)
 		}
 	}
+	apply(catalog.Raise(core.Raise{To: core.ClusterVersion}))
 	for n := core.NodeID(1); n <= 5; n++ {
-		apply(catalog.Register(core.Peer{Node: n, Disk: core.DiskID(n) * 16, Incarnation: core.Incarnation(n)}, catalog.Registration{}))
+		apply(catalog.RegisterRun(core.Peer{Node: n, Disk: core.DiskID(n) * 16, Incarnation: core.Incarnation(n)}, catalog.Registration{}))
 		d.Known = append(d.Known, Place{Node: n, Disk: core.DiskID(n) * 16})
 	}
 	for i := range defs {
@@ -122,7 +123,7 @@ func TestTheHighestEpochThenIndexWins(t *testing.T) {
 		t.Fatal(err)
 	}
 	if st := c.ByName("s"); st.Epoch <= 9 || st.Gen != 2 || len(st.Members) != 3 || st.InSyncCount() != 1 {
-		t.Errorf("the stream goes on as %s", c.DescribeStream(st.ID))
+		t.Errorf("the stream goes on as %+v", st)
 	}
 	if missing := Missing(all[:2], []core.NodeID{4, 5}); len(missing) != 1 || missing[0] != 3 {
 		t.Errorf("%v are missing", missing)

@@ -176,7 +176,8 @@ func TestDeadLetterIsKeptUntilTheFrontEndHasStoredIt(t *testing.T) {
 }
 
 func TestBackupOrLinkKeepsTheSpaceOfAcknowledgedMessages(t *testing.T) {
-	for name, a := range map[string]request.Request{"": {Sync: true}, "backup": {KeepSettled: 7 * core.Second}, "link": {Progress: &core.ProgressAsk{Retain: 7 * core.Second}}} {
+	for name, a := range map[string]request.Request{"": &request.Sync{}, "backup": &request.KeepSettled{For: 7 * core.Second},
+		"link": &request.Progress{Args: &core.ProgressAsk{Retain: 7 * core.Second}}} {
 		c := newTestCluster(t, 1)
 		n, id := c.nodes[0], c.defineQueue("q", core.Single(core.FlushEach), 1)
 		c.check(name+": answers", c.call(n, a).calls, 1)

@@ -63,7 +63,7 @@ func (c *crowd) ask(asks ...request.Request) *Turn {
 }
 
 func (c *crowd) publish(r core.Record, to ...core.StreamID) request.Request {
-	a := &Ask{}
+	a := &request.Append{}
 	r.Stamp = -1
 	for _, id := range to {
 		a.Appends = append(a.Appends, core.Append{Stream: id, Ack: core.AckCommit, Records: []core.Record{r}, To: c, Token: uint64(id)})
@@ -91,10 +91,10 @@ func TestFanoutIsSplitAndLaterRequestsDoNotOvertakeIt(t *testing.T) {
 	removal := func(i int) []core.Change { return []core.Change{{Stream: queueName(i)}} }
 	for i, a := range []request.Request{
 		c.publish(core.Record{}, q[50]),
-		{Inspect: &core.InspectAsk{Stream: q[51]}, InspectDone: func(core.QueueInfo, error) {}},
-		{Settles: []core.Settle{{Stream: q[52], Consumer: 1}}},
-		{Remove: true, Name: queueName(53), Done: func(error) {}},
-		{Put: removal(54), PutDone: func(core.Revision, error) {}},
+		&request.Inspect{Args: &core.InspectAsk{Stream: q[51]}, Done: func(core.QueueInfo, error) {}},
+		&request.Settle{Settles: []core.Settle{{Stream: q[52], Consumer: 1}}},
+		&request.Remove{Name: queueName(53), Done: func(error) {}},
+		&request.Put{Changes: removal(54), Done: func(core.Revision, error) {}},
 	} {
 		writes := slices.DeleteFunc(c.ask(a).Writes, func(w core.Write) bool { return w.Stream == core.CatalogStream })
 		if len(writes) != 1 || writes[0].Stream != q[50+i] || writes[0].Entries[len(writes[0].Entries)-1].Count < 2 {

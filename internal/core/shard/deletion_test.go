@@ -202,17 +202,6 @@ func TestNewLeaderLearnsItsConsumersBeforeADeletionIfUnused(t *testing.T) {
 	})
 }
 
-func TestIfUnusedIsIgnoredWhileALeaderMayNotKnowIt(t *testing.T) {
-	c := newConfiguredCluster(t, 3, func(cfg *Config) { cfg.Knows, cfg.Born = core.IfUnusedVersion-1, core.IfUnusedVersion-1 })
-	id := c.defineQueue("q", mirror2, 1, 2)
-	sent := watchMessages(c, func(_, _ core.NodeID, m *core.Request) bool {
-		p, ok := m.Body.(*core.Propose)
-		return ok && p.IfUnused != 0
-	})
-	c.check("deletion", c.call(c.nodes[2], deleteIfUnused(id)), "ok")
-	c.check("requests to the queue's leader", *sent, 0)
-}
-
 func TestDeletionIfUnusedWaitsForALeaderThatDoesNotKnowItsQueueYet(t *testing.T) {
 	c := newTestCluster(t, 3)
 	var answer error

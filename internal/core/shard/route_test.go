@@ -20,7 +20,7 @@ func TestRouteKeepsTheOrderOfEachStreamsAppends(t *testing.T) {
 			appends[i], want[id] = core.Append{Stream: id, Token: uint64(i)}, append(want[id], uint64(i))
 		}
 		r.Route(Event{Kind: Asked, Ask: &request.Append{Appends: appends}}, func(to int, e Event) {
-			for _, a := range e.Ask.Appends {
+			for _, a := range e.Ask.(*request.Append).Appends {
 				if got[a.Stream] = append(got[a.Stream], a.Token); max(to, Control) != r.Of(a.Stream) {
 					t.Fatalf("stream %d of shard %d was routed to %d", a.Stream, r.Of(a.Stream), to)
 				}
@@ -55,19 +55,19 @@ func TestEventGoesToTheShardThatOwnsItsSubject(t *testing.T) {
 	const id = 77
 	r := Router{7}
 	owner := r.Of(id)
-	ask := func(a request.Request) Event { return Event{Kind: Asked, Ask: &a} }
+	ask := func(a request.Request) Event { return Event{Kind: Asked, Ask: a} }
 	message := func(m core.Message) Event { return Event{Kind: Message, Msg: m} }
-	request := func(b core.Body) Event { return message(&core.Request{ID: 7*3 + 4, Body: b}) }
+	remote := func(b core.Body) Event { return message(&core.Request{ID: 7*3 + 4, Body: b}) }
 	for want, events := range map[int][]Event{
 		owner: {{Kind: Flushed, ID: 8*3 + uint64(owner)}, {Kind: Posted, ID: uint64(owner)}, {Kind: Began, ID: id},
 			message(&core.Replicate{Stream: id, Type: core.RepAppend}), message(&core.Response{ID: 8*3 + uint64(owner)}), message(&core.Lends{Stream: id}),
-			request(&core.CreditAsk{Credit: core.Credit{Stream: id}}), request(&core.DetachAsk{Stream: id}), request(&core.SurveyAsk{Stream: id}),
+			remote(&core.CreditAsk{Credit: core.Credit{Stream: id}}), remote(&core.DetachAsk{Stream: id}), remote(&core.SurveyAsk{Stream: id}),
 			ask(&request.Append{Appends: []core.Append{{Stream: id}}}), ask(&request.Settle{Settles: []core.Settle{{Stream: id}}}), ask(&request.Survey{Args: &core.SurveyAsk{Stream: id}})},
 		Control: {{Kind: Tick}, {Kind: Measured}, {Kind: ProbeFailed}, {Kind: Redialed}, {Kind: Loaded, ID: 8}, message(&core.Beat{}), message(&core.BeatAnswer{}), message(&core.Probe{}),
 			message(&core.Replicate{Stream: core.CatalogStream, Type: core.RepAppend}), ask(&request.Figures{Done: func([]core.Figures) {}}),
 			ask(&request.SurveyLed{Each: func(*core.Stream, *core.Survey) {}}), ask(&request.Progress{Args: &core.ProgressAsk{}}), ask(&request.ListTiered{Args: &core.TierPoll{}})},
 		Barrier: {{Kind: LinkUp}, {Kind: Failed, ID: 9}, message(&core.Replicate{Stream: id, Type: core.RepVote}), message(&core.Response{ID: 8}), message(&core.Held{}),
-			request(&core.Propose{}), ask(&request.Sync{}), ask(&request.Read{Args: &core.Read{}}), ask(&request.Append{Appends: []core.Append{}}), ask(&request.Settle{Settles: []core.Settle{}}),
+			remote(&core.Propose{}), ask(&request.Sync{}), ask(&request.Read{Args: &core.Read{}}), ask(&request.Append{Appends: []core.Append{}}), ask(&request.Settle{Settles: []core.Settle{}}),
 			ask(&request.Append{Appends: []core.Append{{Stream: core.CatalogStream}}})},
 	} {
 		for i, e := range events {
@@ -83,7 +83,7 @@ func TestEventGoesToTheShardThatOwnsItsSubject(t *testing.T) {
 			}
 		}
 	}
-	r.Route(request(&core.ReadIndex{}), func(to int, _ Event) {
+	r.Route(remote(&core.ReadIndex{}), func(to int, _ Event) {
 		if to != 1+4 {
 			t.Errorf("a read index went to shard %d, want the one that its ID selects", to)
 		}

@@ -126,7 +126,7 @@ func TestRestartedNodeFollowsWhatHappenedMeanwhile(t *testing.T) {
 }
 
 func TestRestartedPrimaryPausesUntilItIsResumed(t *testing.T) {
-	for name, resume := range map[string]request.Request{"forced": {Resume: true}, "document deleted": {Put: []core.Change{{Key: "pause", Expect: core.AnyRevision}}}} {
+	for name, resume := range map[string]request.Request{"forced": &request.Resume{}, "document deleted": &request.Put{Changes: []core.Change{{Key: "pause", Expect: core.AnyRevision}}}} {
 		c := newTestCluster(t, 1)
 		n := c.nodes[0]
 		queue := c.create(core.Definition{Name: "q", Policy: core.Single(core.FlushEach), At: []core.NodeID{1},

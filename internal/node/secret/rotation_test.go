@@ -14,10 +14,8 @@ func TestNodesConnectOnlyIfTheyShareASecret(t *testing.T) {
 	}
 	var nodes []node
 	for _, text := range []string{previous, current, other} {
-		for _, raw := range []string{text, "\ufeff" + text} {
-			server, client := TLSWithRaw(text, raw)
-			nodes = append(nodes, node{[]string{text}, server, client})
-		}
+		server, client := TLS(text)
+		nodes = append(nodes, node{[]string{text}, server, client})
 	}
 	for _, secrets := range [][]string{{current, previous}, {previous, current}} { // the second undoes a rotation
 		server, client := RotatingTLS(secrets[0], secrets[1])

@@ -12,7 +12,6 @@ import (
 	"math/big"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/crypto/argon2"
@@ -50,21 +49,36 @@ func Clean(text string) (string, error) {
 
 // TLS returns the configurations for the two sides of a connection between nodes. The key is derived in the
 // background, and the first connection waits for it.
-func TLS(text string) (server, client *tls.Config) { return TLSWithRaw(text, text) }
-
-// TLSWithRaw is like TLS for a secret whose file had a byte order mark or another encoding. Releases before 0.4.0
-// derive their key from those raw bytes, so the node trusts the keys of both forms.
-func TLSWithRaw(text, raw string) (server, client *tls.Config) {
-	return configs(func() (authenticator, error) { return newIdentity(text, raw) })
+func TLS(text string) (server, client *tls.Config) {
+	return configs(func() (identity, error) {
+		own, err := certificate(text, nil)
+		if err != nil {
+			return identity{}, err
+		}
+		return identity{own, []ed25519.PublicKey{publicKey(own)}}, nil
+	})
 }
 
-// authenticator selects this node's certificate, and verifies those of its peers.
-type authenticator interface {
-	present() *tls.Certificate
-	verify(peer *x509.Certificate) error
+// RotatingTLS is like TLS for a node whose peers may have the current secret, the previous one, or both.
+//
+// The node presents the key of the current secret, signed with that of the previous one. A peer that has only the
+// current secret recognizes the key, and one that has only the previous secret recognizes the signature. The current
+// key never signs the previous one, so no certificate lets the previous secret outlast the rotation.
+func RotatingTLS(current, previous string) (server, client *tls.Config) {
+	return configs(func() (identity, error) {
+		old, err := certificate(previous, nil)
+		if err != nil {
+			return identity{}, err
+		}
+		own, err := certificate(current, old.PrivateKey)
+		if err != nil {
+			return identity{}, err
+		}
+		return identity{own, []ed25519.PublicKey{publicKey(own), publicKey(old)}}, nil
+	})
 }
 
-func configs(derive func() (authenticator, error)) (server, client *tls.Config) {
+func configs(derive func() (identity, error)) (server, client *tls.Config) {
 	load := sync.OnceValues(derive)
 	go load() // ends by itself after a moment's work
 	verify := func(s tls.ConnectionState) error {
@@ -79,7 +93,7 @@ func configs(derive func() (authenticator, error)) (server, client *tls.Config) 
 		if err != nil {
 			return nil, err
 		}
-		return id.present(), nil
+		return id.own, nil
 	}
 	server = &tls.Config{MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true,
 		ClientAuth: tls.RequireAnyClientCert, VerifyConnection: verify,
@@ -90,48 +104,20 @@ func configs(derive func() (authenticator, error)) (server, client *tls.Config) 
 	return server, client
 }
 
-// serialNumber distinguishes this release's certificates from those of releases before 0.4.0, which have the number 1.
-// Those releases accept a peer only if it presents the same key as their own.
-var serialNumber = big.NewInt(2)
-
-// identity has a certificate for each form of the secret. The key of the decoded form signs both, so a peer accepts
-// them regardless of how its own copy of the secret was saved.
+// identity is the certificate that a node presents, and the keys of the secrets that it accepts.
 type identity struct {
-	decoded, raw *tls.Certificate
-	presented    atomic.Pointer[tls.Certificate]
+	own     *tls.Certificate
+	trusted []ed25519.PublicKey
 }
 
-func newIdentity(text, raw string) (id *identity, err error) {
-	id = &identity{}
-	if id.decoded, err = certificate(text, nil); err != nil {
-		return nil, err
-	}
-	if id.raw = id.decoded; raw != text {
-		if id.raw, err = certificate(raw, id.decoded.PrivateKey); err != nil {
-			return nil, err
-		}
-	}
-	id.presented.Store(id.raw)
-	return id, nil
-}
-
-func (id *identity) present() *tls.Certificate { return id.presented.Load() }
-
-// verify returns ErrOther unless a peer's certificate belongs to the same secret. If the peer runs an earlier release,
-// this node presents that peer's key from then on.
-func (id *identity) verify(peer *x509.Certificate) error {
-	for _, own := range []*tls.Certificate{id.decoded, id.raw} {
-		if publicKey(own).Equal(peer.PublicKey) {
-			if peer.SerialNumber.Cmp(serialNumber) < 0 {
-				id.presented.Store(own)
-			}
+// verify returns ErrOther unless a peer's certificate has a trusted key, or is signed with one.
+func (id identity) verify(peer *x509.Certificate) error {
+	for _, key := range id.trusted {
+		if key.Equal(peer.PublicKey) || ed25519.Verify(key, peer.RawTBSCertificate, peer.Signature) {
 			return nil
 		}
 	}
-	if !ed25519.Verify(publicKey(id.decoded), peer.RawTBSCertificate, peer.Signature) {
-		return ErrOther
-	}
-	return nil
+	return ErrOther
 }
 
 func publicKey(c *tls.Certificate) ed25519.PublicKey {
@@ -145,7 +131,7 @@ func certificate(text string, signer crypto.PrivateKey) (*tls.Certificate, error
 	if signer == nil {
 		signer = key
 	}
-	of := &x509.Certificate{SerialNumber: serialNumber, Subject: pkix.Name{CommonName: "trine node"},
+	of := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "trine node"},
 		NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)}
 	der, err := x509.CreateCertificate(rand.Reader, of, of, key.Public(), signer)
 	if err != nil {

@@ -3,10 +3,8 @@ package secret
 import (
 	"crypto/ed25519"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"errors"
-	"math/big"
 	"net"
 	"strings"
 	"testing"
@@ -91,47 +89,22 @@ func TestSecretsHaveAMinimumLength(t *testing.T) {
 	}
 }
 
-// earlierRelease returns the configuration of a node before 0.4.0, for both sides of a connection.
-func earlierRelease(t *testing.T, raw string) *tls.Config {
-	own, err := certificate(raw, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
-	if own.Certificate[0], err = x509.CreateCertificate(nil, template, template, publicKey(own), own.PrivateKey); err != nil {
-		t.Fatal(err)
-	}
-	return &tls.Config{Certificates: []tls.Certificate{*own}, ClientAuth: tls.RequireAnyClientCert, InsecureSkipVerify: true,
-		SessionTicketsDisabled: true, VerifyConnection: func(s tls.ConnectionState) error {
-			if !publicKey(own).Equal(s.PeerCertificates[0].PublicKey) {
-				return ErrOther
-			}
-			return nil
-		}}
-}
-
-func TestFormsOfOneSecretConnect(t *testing.T) {
+// If its secret file has a byte order mark, release 0.13.0 presents the key of the raw bytes, signed with that of the text.
+func TestPreviousReleaseWithAByteOrderMarkIsAccepted(t *testing.T) {
 	const text = "correct horse battery"
-	const marked = "\ufeff" + text
-	connect := func(name string, server, client *tls.Config, want bool) {
-		t.Helper()
-		if a, b := meet(t, server, client); (a == nil) != want || (b == nil) != want {
-			t.Errorf("%s: got %v and %v, want success: %v", name, a, b, want)
+	server, _ := TLS(text)
+	for peerText, want := range map[string]bool{text: true, text + "2": false} {
+		decoded, err := certificate(peerText, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		raw, err := certificate("\ufeff"+peerText, decoded.PrivateKey)
+		if err != nil {
+			t.Fatal(err)
+		}
+		peer := &tls.Config{Certificates: []tls.Certificate{*raw}, InsecureSkipVerify: true}
+		if err, _ := meet(t, server, peer); (err == nil) != want {
+			t.Errorf("%q: got %v, want success: %v", peerText, err, want)
 		}
 	}
-	server, client := TLSWithRaw(text, marked)
-	for _, c := range []struct {
-		text, raw string
-		want      bool
-	}{{text, text, true}, {text, "\ufeff" + marked, true}, {text + "2", marked + "2", false}} {
-		peerServer, peerClient := TLSWithRaw(c.text, c.raw)
-		connect("from "+c.raw, server, peerClient, c.want)
-		connect("to "+c.raw, peerServer, client, c.want)
-	}
-	old := earlierRelease(t, marked)
-	connect("from an earlier release with the same file", server, old, true)
-	connect("to an earlier release with the same file", old, client, true)
-	old = earlierRelease(t, text)
-	connect("to an earlier release without the mark", old, client, true)
-	connect("from an earlier release without the mark", server, old, true)
 }

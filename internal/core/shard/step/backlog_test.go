@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/core/shard/request"
 )
 
 func messageFrom(n core.NodeID, m core.Message) Event {
@@ -30,7 +29,7 @@ func TestOnlyUrgentEventsOvertakeABacklog(t *testing.T) {
 		"same link":      {Event{Kind: LinkDown, Peer: core.Peer{Node: 2}}, false},
 		"stream write":   {Event{Kind: Flushed}, false},
 		"append":         {messageFrom(2, &core.Request{Body: &core.Enter{}}), false},
-		"client":         {Event{Kind: Asked, Ask: &request.Remove{}}, false},
+		"client":         {Event{Kind: Asked, Ask: scoped{}}, false},
 	} {
 		var b Backlog
 		c.event.ID = 1
@@ -122,3 +121,8 @@ func TestGrowingBacklogKeepsItsEventsInPlaceAndInOrder(t *testing.T) {
 		t.Errorf("%d events are left, want none", b.Len())
 	}
 }
+
+// scoped is a request that has nothing but its scope.
+type scoped Scope
+
+func (s scoped) Scope() Scope { return Scope(s) }
