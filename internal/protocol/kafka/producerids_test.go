@@ -63,7 +63,7 @@ func TestCopiedTopicRefusesProducerIDsOfAnEarlierRelease(t *testing.T) {
 	current := s.client(t)
 	producerIDOf(t, current)
 
-	changes, _ := interop.SeparateProducerIDs(s.core.Cluster().Get)
+	changes := interop.SeparateProducerIDs(s.core.Cluster().Get)
 	s.putCopied(t, changes...)
 	s.follow(t, source, func(_ string, batches [][]byte) [][]byte { return batches })
 	s.setRole(t, "kafka/copied/", core.RoleOwn)

@@ -50,18 +50,13 @@ func TestShareGroupSettingsApplyToOpenPartitionsOfThatGroup(t *testing.T) {
 func TestShareGroupSettingsAreValidated(t *testing.T) {
 	p := newPeer(t, Config{})
 	for _, c := range []struct {
-		version              int
 		name, value, refusal string
 	}{
-		{15, "share.delivery.count.limit", "3", "version 16"},
-		{15, "share.partition.max.record.locks", "200", "version 16"},
-		{15, "share.renew.acknowledge.enable", "false", "version 16"},
-		{16, "share.delivery.count.limit", "1", "at least 2"},
-		{16, "share.delivery.count.limit", "11", "group.share.max.delivery.count.limit"},
-		{16, "share.partition.max.record.locks", "4001", "group.share.max.partition.max.record.locks"},
-		{16, "share.renew.acknowledge.enable", "no", "true or false"},
+		{"share.delivery.count.limit", "1", "at least 2"},
+		{"share.delivery.count.limit", "11", "group.share.max.delivery.count.limit"},
+		{"share.partition.max.record.locks", "4001", "group.share.max.partition.max.record.locks"},
+		{"share.renew.acknowledge.enable", "no", "true or false"},
 	} {
-		p.b.SetVersion(c.version)
 		q := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig,
 			ResourceName: "g", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: c.name, Value: &c.value}}}}}
 		got := ask[*kmsg.AlterConfigsResponse](p, q, 2).Resources[0]

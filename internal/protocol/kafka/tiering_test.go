@@ -76,13 +76,12 @@ func TestTieringSettingsFollowKafkasRules(t *testing.T) {
 	}
 }
 
-func TestTieringRequiresBucketAndClusterVersion(t *testing.T) {
+func TestTieringRequiresBucket(t *testing.T) {
 	const paused = "remote.storage.enable=true;remote.log.copy.disable=true" // the core would accept it
-	for hasBucket, refusal := range map[bool]string{false: "disabled in the broker", true: "requires cluster version 11"} {
+	for hasBucket, refusal := range map[bool]string{false: "disabled in the broker", true: ""} {
 		p := newPeer(t, Config{HasBucket: hasBucket})
-		p.b.SetVersion(core.TierVersion - 1)
 		p.make("t", 1, map[string]string{"remote.log.delete.on.disable": "true", "local.retention.ms": "5"})
-		if got := p.setConfigs("t", paused); !strings.Contains(got, refusal) {
+		if got := p.setConfigs("t", paused); !strings.Contains(got, refusal) || hasBucket && got != "" {
 			t.Errorf("got the error %q, want %q", got, refusal)
 		}
 		if shown := p.f.topics.Defaults().Bool(settings.RemoteStorageSystem); shown != hasBucket {
@@ -163,17 +162,13 @@ func TestCopyLagIsAcceptedOnlyIfItDelaysNoUpload(t *testing.T) {
 	p := newPeer(t, Config{HasBucket: true})
 	p.make("t", 1, nil)
 	for _, step := range []struct {
-		version                  int
 		resource, pairs, refusal string
 	}{
-		{13, "t", "remote.copy.lag.ms=0", "requires cluster version 14"},
-		{13, "", "log.remote.copy.lag.bytes=0", "requires cluster version 14"},
-		{14, "t", "remote.copy.lag.ms=0;remote.copy.lag.bytes=1000", ""},
-		{14, "", "log.remote.copy.lag.bytes=0", ""},
-		{14, "t", "remote.copy.lag.ms=-1", "does not delay uploads"},
-		{14, "", "log.remote.copy.lag.ms=60000", "does not delay uploads"},
+		{"t", "remote.copy.lag.ms=0;remote.copy.lag.bytes=1000", ""},
+		{"", "log.remote.copy.lag.bytes=0", ""},
+		{"t", "remote.copy.lag.ms=-1", "does not delay uploads"},
+		{"", "log.remote.copy.lag.ms=60000", "does not delay uploads"},
 	} {
-		p.b.SetVersion(step.version)
 		if got := p.setConfigs(step.resource, step.pairs); !strings.Contains(got, step.refusal) || got != "" && step.refusal == "" {
 			t.Errorf("%s: got the error %q, want %q", step.pairs, got, step.refusal)
 		}

@@ -76,20 +76,6 @@ func TestTopicStaysForbiddenUntilTheGroupIsDeleted(t *testing.T) {
 	Equal(t, "groups with forbidden topics", len(allGroups(r).ForbiddenTable), 0)
 }
 
-func TestGroupDocumentsRequireTheirClusterVersion(t *testing.T) {
-	s := Simulate(t, Options{})
-	s.Broker.SetVersion(15)
-	s.MakeTopic(t, "t", 1)
-	r := s.Dial(t)
-	response := r.Ask(wire.GroupForbidden, Fields{"group": "cg", "topic": "t", "readable": false}, "")
-	if !strings.Contains(string(response.Remark), "requires cluster version 16") {
-		t.Errorf("got code %d and remark %q", response.Code, response.Remark)
-	}
-	response, _ = r.Pull("t", 0, 0, nil)
-	WantCode(t, response, wire.PullNotFound)
-	Equal(t, "listed groups", len(allGroups(r).SubscriptionGroupTable), 0)
-}
-
 func TestGroupWithoutOffsetsIsListedUntilItIsDeleted(t *testing.T) {
 	s := Simulate(t, Options{})
 	s.MakeTopic(t, "t", 1)

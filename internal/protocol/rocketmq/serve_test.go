@@ -34,7 +34,7 @@ func serveWithPeer(t *testing.T, host string, mode topology.Mode, adjust func([]
 	t.Cleanup(b.Close)
 	nodes := b.Cluster().Nodes()
 	for i, advertised := range []string{host, "127.77.0.200"} {
-		nodes[i].Addresses, nodes[i].Newest = map[string]string{topology.AddressName: advertised + ":10911"}, core.ClusterVersion
+		nodes[i].Addresses = map[string]string{topology.AddressName: advertised + ":10911"}
 	}
 	adjust(nodes)
 	b.SetNodes(nodes)

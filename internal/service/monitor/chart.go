@@ -72,7 +72,7 @@ type Chart struct {
 	To      int64            `json:"to"`   // start of the last interval
 	StepMs  int64            `json:"step_ms"`
 	Points  []map[string]any `json:"points"`            // at, the subject's chartFields, and partial
-	Missing []core.NodeID    `json:"missing,omitempty"` // nodes that are down, or too old to keep a history
+	Missing []core.NodeID    `json:"missing,omitempty"` // nodes that did not answer
 }
 
 // charts holds this node's time series, and the latest answers of the other nodes. These keep a chart that

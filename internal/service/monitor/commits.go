@@ -17,7 +17,7 @@ type commitRate struct {
 	IntervalMs int64    `json:"commit_interval_ms,omitempty"` // between the last two samples in which it had advanced
 }
 
-// groupReport is what a node tells another about a group. Older releases send the Group alone.
+// groupReport is what a node tells another about a group.
 type groupReport struct {
 	Group
 	commitRate

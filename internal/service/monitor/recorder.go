@@ -189,7 +189,6 @@ func (s *Survey) logEnds(ctx context.Context) *figures {
 	ctx, cancel := context.WithTimeout(ctx, sampleEvery/2)
 	defer cancel()
 	own, err := s.sampler.logReport(ctx)
-	// Older releases ignore the last parameter and send their full report, which includes the offsets.
 	parts, _ := Gather[report](ctx, s.core.Cluster(), s.nodes, PartPath+"?of="+ofFigures+"&logs=1")
 	if err == nil {
 		parts = append(parts, Part[report]{V: *own})

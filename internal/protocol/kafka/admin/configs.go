@@ -175,7 +175,7 @@ func (s *Service) planAlteration(tx *front.Tx, a alteration, syncErr error) ([]c
 	return nil, errcode.Errorf(errcode.InvalidRequest, "Unknown resource type %d", a.kind)
 }
 
-// UpdateFeatures handles UpdateFeatures. The features follow the cluster version, so it accepts only the current levels.
+// UpdateFeatures handles UpdateFeatures. The features are fixed, so it accepts only the current levels.
 // Version 1 can only validate, and version 2 has one result for all features.
 func (s *Service) UpdateFeatures(r *conn.Request, req *kmsg.UpdateFeaturesRequest) {
 	r.Reply(settings.UpdateFeatures(req))

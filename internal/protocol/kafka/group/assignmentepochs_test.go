@@ -50,9 +50,6 @@ func TestCommitWithAnEarlierEpochRequiresContinuousOwnership(t *testing.T) {
 			FAILOVER
 			COMMIT a generation=2 partition=2 => ok
 			COMMIT a generation=2 partition=0 => ILLEGAL_GENERATION`,
-		"an older cluster version": `
-			config cluster-version=15` + twoConsumers + `
-			COMMIT m generation=1 => FENCED`,
 	}
 	variants, commits := map[string]string{}, regexp.MustCompile(`COMMIT \w`)
 	for name, script := range scripts {

@@ -220,9 +220,7 @@ func (s *story) control(t *testing.T, c command) (known bool) {
 
 // configure restarts the story with other settings. Arguments that contain a period are Kafka's broker settings.
 func (s *story) configure(t *testing.T, c command) {
-	version := int(c.number("cluster-version", core.ClusterVersion))
-	cfg := Config{ClusterVersion: func() int { return version },
-		InitialDelay: core.Time(c.number("delay", 0)) * core.Millisecond, SizeMax: int(c.number("size", 0)),
+	cfg := Config{InitialDelay: core.Time(c.number("delay", 0)) * core.Millisecond, SizeMax: int(c.number("size", 0)),
 		RetentionMs: int64(c.number("retention", 0))}
 	if c.has("histories") {
 		cfg.History = func(topic string, _ int32) core.Revision { return s.cluster.histories[topic] }

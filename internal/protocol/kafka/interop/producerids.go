@@ -76,18 +76,17 @@ func MoveProducerIDs(get Documents) core.Change {
 }
 
 // SeparateProducerIDs returns the changes that prepare a cluster with its own producers for copying another cluster's
-// topics, and the number of IDs that both clusters may have issued.
-func SeparateProducerIDs(get Documents) (changes []core.Change, ambiguous int64) {
-	ambiguous, _ = number(get, sequentialKey)
+// topics. They record the number of IDs that both clusters may have issued.
+func SeparateProducerIDs(get Documents) (changes []core.Change) {
+	ambiguous, _ := number(get, sequentialKey)
 	if next, _ := number(get, ProducersKey); next < SequentialProducerIDs {
 		ambiguous = next
 		_, changes = ReserveProducerIDs(get, 0)
 	}
-	recorded, _ := AmbiguousProducerIDs(get)
-	if ambiguous > recorded {
+	if recorded, _ := AmbiguousProducerIDs(get); ambiguous > recorded {
 		changes = append(changes, setNumber(ambiguousKey, ambiguous))
 	}
-	return changes, max(ambiguous, recorded)
+	return changes
 }
 
 // AmbiguousProducerIDs returns the number of IDs, from 0 up, that may identify other producers in the partitions that

@@ -27,7 +27,7 @@ var standby = interop.Standby{
 	},
 	Separate: MoveProducerIDs,
 	Prepare: func(get Documents) []core.Change {
-		changes, _ := SeparateProducerIDs(get)
+		changes := SeparateProducerIDs(get)
 		return changes
 	},
 }

@@ -105,9 +105,7 @@ func (d *Driver) Create(ctx context.Context, _ string, spec links.Spec, _ auth.P
 	if err := d.login(ctx, c); err != nil {
 		return nil, nil, err
 	}
-	var changes []core.Change
-	changes, c.LocalProducerIDs = interop.SeparateProducerIDs(d.Core.Cluster().Get)
-	return marshal(c), changes, nil
+	return marshal(c), interop.SeparateProducerIDs(d.Core.Cluster().Get), nil
 }
 
 // Update replaces the settings that spec contains. The addresses must belong to the same cluster as before.

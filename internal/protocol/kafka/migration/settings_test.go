@@ -26,7 +26,7 @@ func TestSettingsIncludeDifferingDefaults(t *testing.T) {
 			configs = append(configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value, Source: source})
 		}
 	}
-	values, warnings := convertSettings(broker, core.ClusterVersion, "orders", configs)
+	values, warnings := convertSettings(broker, "orders", configs)
 	if want := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1"}; !maps.Equal(values, want) || len(warnings) != 2 {
 		t.Errorf("got %v and the warnings %q, want %v and two warnings", values, warnings, want)
 	}
@@ -41,7 +41,7 @@ func TestOnlyAChosenFlushSettingIsCopied(t *testing.T) {
 	for source, copied := range map[kmsg.ConfigSource]bool{kmsg.ConfigSourceDefaultConfig: false,
 		kmsg.ConfigSourceStaticBrokerConfig: true, kmsg.ConfigSourceDynamicTopicConfig: true} {
 		configs := []kmsg.DescribeConfigsResponseResourceConfig{{Name: "flush.messages", Value: new(never), Source: source}}
-		if values, _ := convertSettings(broker, core.ClusterVersion, "orders", configs); (len(values) > 0) != copied {
+		if values, _ := convertSettings(broker, "orders", configs); (len(values) > 0) != copied {
 			t.Errorf("%v: got %v", source, values)
 		}
 	}
@@ -53,19 +53,17 @@ func TestTieringIsCopiedOnlyIfThisClusterSupportsIt(t *testing.T) {
 		{Name: "local.retention.ms", Value: new("1000"), Source: kmsg.ConfigSourceStaticBrokerConfig},
 	}
 	for _, c := range []struct {
-		bucket  string
-		version int
-		want    core.Tiering
+		bucket string
+		want   core.Tiering
 	}{
-		{"true", core.TierVersion, core.Tiering{Upload: true, LocalMs: 1000}},
-		{"false", core.TierVersion, core.Tiering{}},
-		{"true", core.TierVersion - 1, core.Tiering{}},
+		{"true", core.Tiering{Upload: true, LocalMs: 1000}},
+		{"false", core.Tiering{}},
 	} {
 		broker, err := settings.NewBroker(nil, nil, map[string]string{settings.RemoteStorageSystem: c.bucket})
 		if err != nil {
 			t.Fatal(err)
 		}
-		values, warnings := convertSettings(broker, c.version, "orders", configs)
+		values, warnings := convertSettings(broker, "orders", configs)
 		if topic, err := broker.Topic(values); err != nil || topic.Keep.Tier != c.want || (len(warnings) == 0) != c.want.Upload {
 			t.Errorf("%+v: got %v, %v and the warnings %q", c, values, err, warnings)
 		}

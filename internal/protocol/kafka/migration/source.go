@@ -45,9 +45,6 @@ type config struct {
 	MechanismDetected bool `json:"mechanism_detected,omitempty"`
 
 	ClusterID string `json:"cluster_id"` // of the source
-	// LocalProducerIDs is the number of producer IDs that this cluster issued from 0 up, as the source does.
-	// Only nodes of releases before 0.4.0 read it.
-	LocalProducerIDs int64 `json:"local_producer_ids,omitempty"`
 }
 
 func (c *config) seeds() (addresses []string, useTLS bool, err error) {

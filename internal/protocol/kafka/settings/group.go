@@ -37,7 +37,7 @@ var groups = []groupSetting{
 
 const resetSetting = "share.auto.offset.reset"
 
-// The settings of KIP-1240, and the cluster version from which every node applies them.
+// The settings of KIP-1240.
 const (
 	deliveryLimit = "share.delivery.count.limit"
 	recordLocks   = "share.partition.max.record.locks"

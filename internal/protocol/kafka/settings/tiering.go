@@ -10,7 +10,7 @@ const (
 	RemoteStorageSystem = "remote.log.storage.system.enable"
 )
 
-// The settings for delayed uploads (KIP-1241), and the cluster version from which every node can load them.
+// The settings for delayed uploads (KIP-1241).
 const (
 	copyLagBytes = "remote.copy.lag.bytes"
 	copyLagMs    = "remote.copy.lag.ms"

@@ -22,7 +22,7 @@ func (m *Manager) PlanDeletion(tx *front.Tx, old *Topic) error {
 			tx.Apply(core.Change{Stream: s.Name, IfID: s.ID})
 		}
 	}
-	if key := m.nameLock(t.Name); key != "" {
+	if key := nameLock(t.Name); key != "" {
 		tx.Delete(key)
 	}
 	return t.CheckMutable()

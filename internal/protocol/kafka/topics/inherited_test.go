@@ -36,7 +36,7 @@ func withDifferentDefaults(t *testing.T, body func(*defaultsFixture)) {
 		nodes[1].Addresses = map[string]string{env.ListenerTLS: ":9093"}
 		f.node.SetNodes(nodes)
 		f.restartOther(100, 2)
-		labels := reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(f.node.Cluster(), nil)
+		labels := reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(nil)
 		f.create("inherits", nil, labels)
 		f.create("own", map[string]string{"retention.ms": "3600000"}, labels)
 		defer f.start(Config{MinInSync: 1, StartDefaults: settings.TopicDefaults{"log.retention.hours": "2"}})()
@@ -146,7 +146,7 @@ func TestRestoreAndUpgradeDoNotShortenRetention(t *testing.T) {
 		f.restartOther(2, 1)
 		f.create("restored", nil, reconcile.Restored(&core.Definition{}))
 		f.create("upgraded", nil, nil)
-		f.create("concurrent", nil, reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(f.node.Cluster(), nil))
+		f.create("concurrent", nil, reconcile.ModeOf(core.InSync(7, 2, core.FlushLazy)).Labels(nil))
 		f.expect("restored", 100, 2)
 		f.create("old-restore", nil, []byte(`{"configured":"721100"}`))
 		f.expect("old-restore", 100, 2)

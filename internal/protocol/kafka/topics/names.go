@@ -16,7 +16,7 @@ import (
 const nameLockPrefix = "kafka/topic-name/"
 
 // nameLock returns the key of the document for a name, or "" if the name cannot collide.
-func (m *Manager) nameLock(name string) string {
+func nameLock(name string) string {
 	if !strings.ContainsAny(name, "._") {
 		return ""
 	}
@@ -25,7 +25,7 @@ func (m *Manager) nameLock(name string) string {
 
 // lockName makes a transaction conflict with the creation of any topic whose name collides.
 func (m *Manager) lockName(tx *front.Tx, name string) {
-	if key := m.nameLock(name); key != "" {
+	if key := nameLock(name); key != "" {
 		tx.Put(key, []byte(name))
 	}
 }

@@ -17,15 +17,11 @@ func (c *client) another() *client {
 	return &client{h, c.t}
 }
 
-func TestAnnouncedVersionFollowsTheClusterVersion(t *testing.T) {
-	c := newClient(t)
-	for clusterVersion, want := range map[int]string{model.RabbitMQ4Version - 1: "4.0.5", model.RabbitMQ4Version: "4.3.0"} {
-		c.b.SetVersion(clusterVersion)
-		other := c.another()
-		other.feed(wire.ProtocolHeader[:])
-		if start := other.said(); !bytes.Contains(start, wire.Table(nil).PutString("version", want)) {
-			t.Errorf("at cluster version %d, connection.start is %q, want version %s", clusterVersion, start, want)
-		}
+func TestConnectionStartAnnouncesTheRabbitMQVersion(t *testing.T) {
+	c := newClient(t).another()
+	c.feed(wire.ProtocolHeader[:])
+	if start := c.said(); !bytes.Contains(start, wire.Table(nil).PutString("version", "4.3.0")) {
+		t.Errorf("connection.start is %q, want version 4.3.0", start)
 	}
 }
 

@@ -137,7 +137,7 @@ func (ch *channel) answerGet(cs *consumer, ready int64) {
 		return
 	}
 	taken := cs.waiting[:min(len(cs.waiting), max(c.getBatch, 1))]
-	cs.waiting = cs.waiting[len(taken):] // a leader of an earlier release can send a message after an empty response
+	cs.waiting = cs.waiting[len(taken):]
 	if len(taken) == 0 {
 		cs.CountEmptyGet()
 	}

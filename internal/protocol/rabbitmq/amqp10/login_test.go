@@ -63,19 +63,15 @@ func TestMechanisms(t *testing.T) {
 func TestRefusedConnectionGetsNoOpenAndItsReasonIsRecorded(t *testing.T) {
 	guest := plain("guest", "guest")
 	for _, c := range []struct {
-		input   []byte
-		version int
-		want    string
+		input []byte
+		want  string
 	}{
-		{[]byte(wire.AMQPHeader), 0, "requires SASL"},
-		{handshake(guest, wire.Open{Hostname: "vhost:missing"}), 0, "vhost missing not found"},
-		{handshake(guest, wire.Open{MaxFrameSize: 511}), 0, "minimum maximum frame size"},
-		{handshake(guest, wire.Open{IdleTimeout: 999}), 0, "minimum idle-time-out"},
-		{handshake(guest, wire.Open{}), model.RabbitMQ4Version - 1,
-			"AMQP 1.0 requires cluster version 8; upgrade all nodes to a release that supports it, then run `trine cluster raise`"},
+		{[]byte(wire.AMQPHeader), "requires SASL"},
+		{handshake(guest, wire.Open{Hostname: "vhost:missing"}), "vhost missing not found"},
+		{handshake(guest, wire.Open{MaxFrameSize: 511}), "minimum maximum frame size"},
+		{handshake(guest, wire.Open{IdleTimeout: 999}), "minimum idle-time-out"},
 	} {
 		d := newDriver(t, model.Options{})
-		d.core.SetVersion(c.version)
 		d.feed(c.input)
 		out := d.output()
 		endsWithHeader := out == wire.SASLHeader || strings.HasSuffix(out, wire.AMQPHeader)

@@ -20,9 +20,6 @@ type URI struct {
 	VHost    string // "/" if the URI has none
 	HasVHost bool
 
-	// UnusedTLS reports that a URI of the local cluster has TLS parameters, which have no effect.
-	UnusedTLS bool
-
 	secure         bool
 	host           string
 	port           uint16
@@ -218,7 +215,7 @@ func (u *URI) setParameter(key, value string) (err error) {
 		case !u.Local():
 			return errors.New("amqp:// does not use TLS; change it to amqps://, or remove the parameter to connect without encryption")
 		}
-		u.UnusedTLS = true // rabbitmqadmin adds them to the URIs of all shovels and upstreams at once
+		// A local URI ignores them, because rabbitmqadmin adds them to the URIs of all shovels and upstreams at once.
 	case "password":
 		return errors.New("encrypted private keys are not supported")
 	default:

@@ -3,6 +3,7 @@ package clienttest
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -62,19 +63,29 @@ func TestQuorumQueueDeliversReturnedMessagesAndThenByPriority(t *testing.T) {
 	wantBodies(t, ch, "3 31 new31")
 }
 
-func TestQuorumQueueGainsPrioritiesWhenTheVersionIsRaised(t *testing.T) {
+func TestQuorumQueueOfAnOldDataDirectoryGainsPriorities(t *testing.T) {
 	b := fronttest.New(fronttest.RealTime())
-	b.SetVersion(core.QueueTrackingVersion - 1)
 	ch := houseOver(t, b, withSettings(t, "quorum_queue.nack_counts_as_failure=false")).channel()
 	declare(t, ch, "q", table{"x-queue-type": "quorum"})
+	name := topology.StreamName("/", "q")
+	old := *b.Streams().Lookup(name).Queue
+	old.QueueOptions = core.QueueOptions{}
+	remove := sync.OnceFunc(func() { b.ApplyNow(core.Change{Stream: name, Alter: &core.Alteration{Queue: &old}}) })
+	b.Fail(func(verb, _ string) error { // removes the options before the first message, and keeps the reconciler from adding them
+		if remove(); verb == "put" {
+			return &core.Error{Kind: core.Refused}
+		}
+		return nil
+	})
 	publishPriorities(t, ch, "old", 2, 1, 9, 3)
 	ok(t, mustGet(t, ch, "q").Nack(false, true))
 	d := wantBodies(t, ch, "old2")[0]
-	wantCounters(t, d, nil, int64(1))
+	wantCounters(t, d, int64(1), int64(1))
 
-	b.SetVersion(core.QueueTrackingVersion)
+	b.Fail(nil)
+	b.SetVersion(core.ClusterVersion) // reviews all queues, as the start of a node does
 	until(t, "the queue is upgraded", func() bool {
-		return b.Streams().Lookup(topology.StreamName("/", "q")).Queue.StrictPriorities
+		return b.Streams().Lookup(name).Queue.StrictPriorities
 	})
 	publishPriorities(t, ch, "new", 1, 9)
 	ok(t, d.Nack(false, true))

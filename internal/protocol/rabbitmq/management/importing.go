@@ -251,11 +251,10 @@ func (s *server) setPolicy(tx *front.Tx, host, name string, o object, operator b
 	if p.Definition.RemoteStorage == true && !s.o.HasBucket {
 		return bad(fmt.Sprintf("policy %q sets remote-storage, but this node has no bucket; set --tier-url on every node", name))
 	}
-	set := topology.SetPolicy
 	if operator {
-		set = topology.SetOperatorPolicy
+		return clusterError(topology.SetOperatorPolicy(tx, p))
 	}
-	return clusterError(set(s.f.Core().Cluster(), tx, p))
+	return clusterError(topology.SetPolicy(s.f.Core().Cluster(), tx, p))
 }
 
 // each declares the entries of a list concurrently, and stops at the first error. kind names them in errors.

@@ -6,8 +6,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-
-	"trine/internal/util/pcre"
 )
 
 func (s *stage) wantBadRequest(reason, method, path string, body any) {
@@ -32,10 +30,7 @@ func TestStoredPatternsAreChecked(t *testing.T) {
 		t.Run(path, func(t *testing.T) {
 			s := newStageWithUsers(t)
 			s.want(http.StatusCreated, "PUT", "users/app", object{"password": "app", "tags": ""})
-			s.core.SetVersion(pcre.ExtendedVersion - 1)
-			s.wantBadRequest("requires cluster version 16", "PUT", path, body(`^(?!amq\.)`))
 			s.want(http.StatusCreated, "PUT", path, body(`^orders`))
-			s.core.SetVersion(pcre.ExtendedVersion)
 			s.want(http.StatusNoContent, "PUT", path, body(`^(?!amq\.)`))
 			s.wantBadRequest("backreferences", "PUT", path, body(`(a)\1`))
 			s.wantBadRequest("too large", "PUT", path, body(strings.Repeat(".{0,1000}", 6)))
@@ -45,11 +40,10 @@ func TestStoredPatternsAreChecked(t *testing.T) {
 
 func TestRejectedTopicPermissionLeavesAnImportedUserWithoutAccess(t *testing.T) {
 	s := newStageWithUsers(t)
-	s.core.SetVersion(pcre.ExtendedVersion - 1)
-	s.wantBadRequest("requires cluster version 16", "POST", "definitions", object{
+	s.wantBadRequest("backreferences", "POST", "definitions", object{
 		"users":             []object{{"name": "app", "password": "app"}},
 		"permissions":       []object{{"user": "app", "vhost": "/", "configure": "", "write": ".*", "read": ""}},
-		"topic_permissions": []object{{"user": "app", "vhost": "/", "exchange": "amq.topic", "write": "^(?!admin)", "read": ""}},
+		"topic_permissions": []object{{"user": "app", "vhost": "/", "exchange": "amq.topic", "write": `(a)\1`, "read": ""}},
 	})
 	s.want(http.StatusNotFound, "GET", "permissions/%2F/app", nil)
 }

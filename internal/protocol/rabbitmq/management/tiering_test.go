@@ -31,8 +31,6 @@ func TestTieringPolicyIsValidated(t *testing.T) {
 	refused("streams", object{"remote-storage": true, "local-max-age": "0s"}, "not a valid local-max-age")
 	refused("streams", object{"remote-storage": true, "local-max-length-bytes": 0}, "not a valid local-max-length-bytes")
 	refused("streams", object{"local-max-age": "1h"}, "require remote-storage")
-	s.core.SetVersion(core.TierVersion - 1)
-	refused("streams", object{"remote-storage": "delete"}, "cluster version 11")
 }
 
 func TestOnlyExplicitPolicyDeletesRemoteHistory(t *testing.T) {

@@ -96,7 +96,7 @@ func (s *server) user(c *call) (any, error) {
 }
 
 // putUser stores a user. Trine's commands and console restrict it with the parameter "only", so that they do not write
-// back outdated fields. They still send all fields, because earlier releases ignore the parameter.
+// back outdated fields.
 func (s *server) putUser(c *call) (any, error) {
 	o, err := c.body()
 	if err != nil {

@@ -88,18 +88,16 @@ func TestSettlementsAreMergedAndPrecedeLaterOperations(t *testing.T) {
 
 func TestOnlyDeliveredMessagesCountAsFailedAfterDetach(t *testing.T) {
 	for _, row := range []struct {
-		version        int
 		unacknowledged []core.Offset
 		graceful       bool
 		want           string
 	}{
-		{core.ClusterVersion, nil, false, "[ok a+ b+ c+]"},
-		{core.ClusterVersion, nil, true, "[ok a b c]"},
-		{core.ClusterVersion, []core.Offset{}, false, "[ok a b c]"},
-		{core.ClusterVersion, []core.Offset{1, 0}, true, "[ok a b c]"},
-		{core.QueueTrackingVersion, []core.Offset{0, 1}, false, "[ok a+ b+ c]"},
-		{core.QueueTrackingVersion, []core.Offset{1, 0}, false, "[ok b+ a+ c]"},
-		{core.QueueTrackingVersion - 1, []core.Offset{1, 0}, false, "[ok a+ b+ c+]"},
+		{nil, false, "[ok a+ b+ c+]"},
+		{nil, true, "[ok a b c]"},
+		{[]core.Offset{}, false, "[ok a b c]"},
+		{[]core.Offset{1, 0}, true, "[ok a b c]"},
+		{[]core.Offset{0, 1}, false, "[ok a+ b+ c]"},
+		{[]core.Offset{1, 0}, false, "[ok b+ a+ c]"},
 	} {
 		run(t, func(f *fixture, c *conn) {
 			c.must("queue q x-queue-type=quorum; publish - q a; publish - q b; publish - q c; consume q")
@@ -116,7 +114,7 @@ func TestOnlyDeliveredMessagesCountAsFailedAfterDetach(t *testing.T) {
 			}
 			c.send("consume q")
 			f.equal(fmt.Sprintf("%+v", row), c.take(), row.want)
-		}, func(f *fixture, _ *Options) { f.node.SetVersion(row.version) })
+		})
 	}
 }
 
@@ -260,19 +258,18 @@ func TestQuorumQueuesReportDeliveryCounts(t *testing.T) {
 			_, err := fields.Read(cs.WithCounters(fields.Append(nil), &l))
 			f.equal(queue, fmt.Sprint(fields.Headers.Any(), err, f.b.QuorumOptions(cs.Queue).CancelOnTimeout), fmt.Sprint("map[", want, "] <nil> ", tracks))
 		}
-		check("quorum", core.Lend{Returned: 2}, "x-delivery-count:2", false)
-		f.equal("announced version", f.b.Version(), "4.0.5")
-		f.onLoop(func() { f.node.SetVersion(RabbitMQ4Version) })
+		old := *before["quorum"]
+		old.Stream = new(*old.Stream)
+		old.Stream.Queue = withoutOptions(old.Stream)
+		before["old"] = &old
+		check("old", core.Lend{Requeued: 1}, "x-acquired-count:1", true)
 		f.equal("announced version", f.b.Version(), "4.3.0")
 		check("quorum", core.Lend{}, "", true)
 		check("quorum", core.Lend{Requeued: 1}, "x-acquired-count:1", true)
 		check("quorum", core.Lend{Returned: 2, Requeued: 1}, "x-acquired-count:3 x-delivery-count:2", true)
 		check("classic", core.Lend{Returned: 2}, "", false)
 		check("stream", core.Lend{}, "", false)
-	}, func(f *fixture, o *Options) {
-		o.Quorum.CancelOnTimeout = true
-		f.node.SetVersion(RabbitMQ4Version - 1)
-	})
+	}, func(_ *fixture, o *Options) { o.Quorum.CancelOnTimeout = true })
 	equal(t, "outcomes", []core.Outcome{NackOutcome(true, true), NackOutcome(true, false), NackOutcome(false, true), NackOutcome(false, false)},
 		[]core.Outcome{core.Return, core.Requeue, core.RejectFailed, core.Reject})
 	equal(t, "timeout", AckTimeoutError(3, 2*core.Second), "* on channel 3 timed out. Timeout value used: 2000 ms*")

@@ -83,14 +83,11 @@ func (ch *Channel) DeleteTemporaryQueue(q *Queue, done func()) {
 // deleteOwned deletes an exclusive queue of the connection.
 func (c *Client) deleteOwned(q *Queue, done func()) {
 	b, untrack := c.broker, socket.TrackOperation(c.wire)
-	remove := func() {
-		b.deleteQueue(q, func(err error) {
-			untrack()
-			b.retryDeletion(q.Stream, err)
-			c.locked(done)()
-		})
-	}
-	remove()
+	b.deleteQueue(q, func(err error) {
+		untrack()
+		b.retryDeletion(q.Stream, err)
+		c.locked(done)()
+	})
 }
 
 // departed reports whether an exclusive queue belongs to a closed connection of this process.

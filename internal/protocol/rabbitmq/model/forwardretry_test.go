@@ -93,7 +93,6 @@ func TestDeletionKeepsDeadLettersEvenOnAFullDisk(t *testing.T) {
 		{"purge q; delete q", false, false},
 	} {
 		run(t, func(f *fixture, c *conn) {
-			f.onLoop(func() { f.node.SetVersion(core.RemnantVersion) })
 			f.put(policyChange(`"overflow":"reject-publish","dead-letter-exchange":"none","dead-letter-strategy":"at-least-once"`))
 			c.must("queue q durable; publish - q a; consume q credit=1; reject 0; detach")
 			if row.full {

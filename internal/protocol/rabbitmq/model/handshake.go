@@ -9,7 +9,7 @@ import (
 	"trine/internal/service/auth"
 )
 
-// OpenVHost completes the handshake after Auth.Login. It checks the cluster version, the access to the virtual host and
+// OpenVHost completes the handshake after Auth.Login. It checks the access to the virtual host and
 // the connection limits, and calls Wire.Ready on success.
 func (c *Client) OpenVHost(vhost string, done func(error)) {
 	if c.publishesEvents() {
@@ -51,17 +51,15 @@ func connectionLimitError(format string, args ...any) *wire.Error {
 
 func (c *Client) checkAccess(vhost string) error {
 	b := c.broker
-	var e *wire.Error
-	switch {
-	case !b.view.HasHost(vhost):
-		e = notAllowed("vhost %s not found", vhost)
-	case !c.Auth.Gate().MayEnter(c.Auth.Principal(), vhost):
-		e = notAllowed("access to vhost '%s' refused for user '%s'", vhost, c.User())
-		e.Cause = b.opts.Gate.Check(c.Auth.Principal(), auth.VHostAccess(vhost))
-	default:
-		return nil
+	if !b.view.HasHost(vhost) {
+		return notAllowed("vhost %s not found", vhost)
 	}
-	return e
+	if !c.Auth.Gate().MayEnter(c.Auth.Principal(), vhost) {
+		e := notAllowed("access to vhost '%s' refused for user '%s'", vhost, c.User())
+		e.Cause = b.opts.Gate.Check(c.Auth.Principal(), auth.VHostAccess(vhost))
+		return e
+	}
+	return nil
 }
 
 func (c *Client) openVHost(vhost string) error {

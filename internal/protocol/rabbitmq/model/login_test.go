@@ -183,15 +183,12 @@ func TestClockStepExpiresTokensOfOpenConnections(t *testing.T) {
 	}
 }
 
-func TestProtocolRequiresItsClusterVersion(t *testing.T) {
+func TestEveryProtocolOpensAVirtualHost(t *testing.T) {
 	run(t, func(f *fixture, _ *conn) {
-		for p, version := range map[Protocol]int{AMQP10: RabbitMQ4Version, Stream: RabbitMQ4Version, MQTT310: MQTTVersion, MQTT50: MQTTVersion} {
-			f.node.SetVersion(version - 1)
+		for p, isMQTT := range map[Protocol]bool{AMQP10: false, Stream: false, MQTT310: true, MQTT50: true} {
 			c := f.dial(AMQP091)
 			c.SetProtocol(p)
-			f.equal("MQTT", p.IsMQTT(), version == MQTTVersion)
-			c.call(func() { c.OpenVHost("/", func(err error) { c.note(errors.Unwrap(err) != nil, err) }) }, "true NOT_ALLOWED - *")
-			f.node.SetVersion(version)
+			f.equal("MQTT", p.IsMQTT(), isMQTT)
 			c.do("open /", "ok")
 		}
 	})

@@ -37,17 +37,8 @@ func (b *Broker) Down(q *Queue) bool {
 	return !slices.ContainsFunc(b.core.Cluster().Nodes(), func(n core.NodeInfo) bool { return n.Node == s.Leader && n.Alive })
 }
 
-// isCaretaker reports whether this node performs the cluster-wide cleanup tasks. The first live node does. So does
-// the first one with an AMQP listener, because in older releases a node without a listener does nothing.
+// isCaretaker reports whether this node performs the cluster-wide cleanup tasks. The first live node does, ignoring witnesses.
 func (b *Broker) isCaretaker() bool {
 	self := b.core.Self().Node
-	first, firstListening := true, true
-	for _, n := range b.core.Cluster().Nodes() {
-		if _, listens := n.Addresses[AddressName]; n.Alive && n.Node < self {
-			first, firstListening = false, firstListening && !listens
-		} else if n.Node == self {
-			firstListening = firstListening && listens
-		}
-	}
-	return first || firstListening
+	return !slices.ContainsFunc(b.core.Cluster().Nodes(), func(n core.NodeInfo) bool { return n.Alive && !n.Witness && n.Node < self })
 }

@@ -24,7 +24,7 @@ const defaultAckTimeout = 30 * 60 * core.Second
 
 // Options configures a Broker. Zero values select the defaults.
 type Options struct {
-	Version    string          // announced RabbitMQ version; the default depends on the cluster version
+	Version    string          // announced RabbitMQ version; optional
 	Cluster    string          // cluster name that clients see; default "trine"
 	ClusterID  func() string   // returns "" while the cluster has no ID; optional
 	Gate       acl.Gate        // users and permissions; the default admits guest from loopback
@@ -72,8 +72,8 @@ func (b *Broker) QuorumOptions(q *Queue) QuorumOptions {
 	return b.opts.Quorum
 }
 
-// TracksReturns reports whether q is a quorum queue with the features of RabbitMQ 4.3. It also works for a Queue that
-// was looked up before the cluster version was raised.
+// TracksReturns reports whether q is a quorum queue with the features of RabbitMQ 4.3. It also works for a queue of an
+// old data directory, which lacks the option until the reconciler adds it.
 func (b *Broker) TracksReturns(q *Queue) bool {
 	s := q.Stream
 	if s.Queue == nil || s.Queue.TrackReturns {

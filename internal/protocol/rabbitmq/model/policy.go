@@ -22,8 +22,8 @@ func (b *Broker) newReconciler() *reconcile.Reconciler {
 	})
 }
 
-// versionChanged is called by the event loop with the initial cluster version, and after it was raised. Quorum queues
-// get more options with a later version.
+// versionChanged is called by the event loop with the initial cluster version, and after it was raised. The limits of
+// queues depend on it.
 func (b *Broker) versionChanged(version int) {
 	b.view.SetClusterVersion(version)
 	b.reconciler.ReviewAll()

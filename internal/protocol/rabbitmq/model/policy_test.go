@@ -14,17 +14,19 @@ func (f *fixture) resign() {
 	f.node.SetNodes(append(f.node.Cluster().Nodes(), core.NodeInfo{Alive: true}))
 }
 
-func TestCaretakerIsTheFirstLiveNodeOrTheFirstListener(t *testing.T) {
+func TestCaretakerIsTheFirstLiveNode(t *testing.T) {
 	run(t, func(f *fixture, _ *conn) {
 		listener := map[string]string{AddressName: ":5672"}
 		for _, row := range []struct {
 			self, earlier map[string]string
 			alive, want   bool
-		}{{nil, listener, false, true}, {nil, nil, true, false}, {listener, nil, true, true}, {listener, listener, true, false}} {
+		}{{nil, listener, false, true}, {nil, nil, true, false}, {listener, nil, true, false}, {listener, listener, true, false}} {
 			f.node.SetNodes([]core.NodeInfo{{Alive: row.alive, Addresses: row.earlier}, {Peer: core.Peer{Node: 1}, Alive: true, Addresses: row.self},
 				{Peer: core.Peer{Node: 2}, Alive: true}})
 			f.equal(fmt.Sprintf("%+v", row), f.b.isCaretaker(), row.want)
 		}
+		f.node.SetNodes([]core.NodeInfo{{Alive: true, Witness: true}, {Peer: core.Peer{Node: 1}, Alive: true}})
+		f.equal("after a witness", f.b.isCaretaker(), true)
 	})
 }
 
@@ -119,17 +121,28 @@ func TestShorterTTLAppliesOnlyToLaterMessages(t *testing.T) {
 	})
 }
 
-func TestRaisedVersionUpgradesOlderQuorumQueues(t *testing.T) {
+// withoutOptions returns the settings of a quorum queue as an old data directory has them.
+func withoutOptions(s *core.Stream) *core.QueueSettings {
+	settings := *s.Queue
+	settings.QueueOptions = core.QueueOptions{}
+	return &settings
+}
+
+func TestQuorumQueuesOfAnOldDataDirectoryGainTheirOptions(t *testing.T) {
 	run(t, func(f *fixture, c *conn) {
 		c.must("queue classic; queue stream x-queue-type=stream; queue q x-queue-type=quorum; queue moved x-queue-type=quorum")
 		f.define("remote", topology.Label{Node: 2, Kind: topology.Quorum}, core.Owner{})
 		f.put(core.Change{Stream: f.queue("moved").Stream.Name, Alter: &core.Alteration{Policy: new(core.Majority(5))}})
-		f.onLoop(func() { f.node.SetVersion(core.QueueTrackingVersion) })
+		for _, name := range []string{"q", "moved", "remote"} {
+			s := f.queue(name).Stream
+			f.put(core.Change{Stream: s.Name, Alter: &core.Alteration{Queue: withoutOptions(s)}})
+		}
+		f.onLoop(func() { f.b.versionChanged(core.OldestVersion) }) // as at the start of a node
 		for name, want := range map[string]bool{"classic": false, "q": true, "moved": true, "remote": true} {
 			f.equal(name+" tracks returns", f.queue(name).Stream.Queue.TrackReturns, want)
 		}
 		f.equal("overridden replicas", f.queue("moved").Stream.Policy.Copies, 5)
-	}, func(f *fixture, _ *Options) { f.node.SetVersion(core.QueueTrackingVersion - 1) })
+	})
 }
 
 func TestCaretakerRemovesTheBindingsOfADeletedQueue(t *testing.T) {

@@ -22,19 +22,18 @@ var Protocols = [...]Protocol{AMQP091, AMQP10, Stream, STOMP10, STOMP11, STOMP12
 var protocolTraits = [len(Protocols)]struct {
 	name    string // in RabbitMQ's management API
 	label   string // in RabbitMQ's metrics
-	title   string // in error messages
 	variant string // see socket.Client.Variant
 	renewal string // how a client replaces its OAuth token
 }{
-	AMQP091: {"AMQP 0-9-1", "amqp091", "AMQP 0-9-1", "", "connection.update-secret"},
-	AMQP10:  {"AMQP 1-0", "amqp10", "AMQP 1.0", "1.0", "PUT /auth/tokens"},
-	Stream:  {"stream", "stream", "the stream protocol", "stream", "SaslAuthenticate"},
-	STOMP10: {"STOMP 1.0", "STOMP 1.0", "STOMP", "STOMP 1.0", "a new connection"},
-	STOMP11: {"STOMP 1.1", "STOMP 1.1", "STOMP", "STOMP 1.1", "a new connection"},
-	STOMP12: {"STOMP 1.2", "STOMP 1.2", "STOMP", "STOMP 1.2", "a new connection"},
-	MQTT310: {"MQTT 3-1", "mqtt310", "MQTT", "MQTT 3.1", "a new connection"},
-	MQTT311: {"MQTT 3-1-1", "mqtt311", "MQTT", "MQTT 3.1.1", "a new connection"},
-	MQTT50:  {"MQTT 5-0", "mqtt50", "MQTT", "MQTT 5.0", "a new connection"},
+	AMQP091: {"AMQP 0-9-1", "amqp091", "", "connection.update-secret"},
+	AMQP10:  {"AMQP 1-0", "amqp10", "1.0", "PUT /auth/tokens"},
+	Stream:  {"stream", "stream", "stream", "SaslAuthenticate"},
+	STOMP10: {"STOMP 1.0", "STOMP 1.0", "STOMP 1.0", "a new connection"},
+	STOMP11: {"STOMP 1.1", "STOMP 1.1", "STOMP 1.1", "a new connection"},
+	STOMP12: {"STOMP 1.2", "STOMP 1.2", "STOMP 1.2", "a new connection"},
+	MQTT310: {"MQTT 3-1", "mqtt310", "MQTT 3.1", "a new connection"},
+	MQTT311: {"MQTT 3-1-1", "mqtt311", "MQTT 3.1.1", "a new connection"},
+	MQTT50:  {"MQTT 5-0", "mqtt50", "MQTT 5.0", "a new connection"},
 }
 
 // String returns the protocol's name in RabbitMQ's management API.

@@ -19,10 +19,9 @@ func checkReservedTopic(topic string) error {
 }
 
 // authorizeTakeover checks that the client may close the connection of the given user, which has the same client ID. For
-// another user's, it needs a permission for a queue of that ID, whether that exists or not. The user is empty if the
-// registry's leader runs an earlier release.
+// another user's, it needs a permission for a queue of that ID, whether that exists or not.
 func (c *conn) authorizeTakeover(rights *acl.Rights, user string) error {
-	if user == "" || user == c.Auth.Principal().QualifiedName() {
+	if user == c.Auth.Principal().QualifiedName() {
 		return nil
 	}
 	err := rights.MayKnow(auth.Queue, queueName(c.clientID))

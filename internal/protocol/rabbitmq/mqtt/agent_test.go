@@ -102,9 +102,6 @@ func TestRetainedVersionIsNotedOnlyWhereItIsMissing(t *testing.T) {
 		messages[2].Before, messages[3].Queues = 9, []string{"archive"}
 		want := session.Unfinished{{ID: 1, Before: 1}, {ID: 2}, {ID: 3, Before: 9}, {ID: 4, Queues: []string{"archive"}}, {ID: 5}}
 		n.publishOrphans(messages, 0, want) // there is no store yet
-		n.SetVersion(session.ProgressVersion - 1)
-		n.publishOrphans(messages[:1], 0, "[]")
-		n.expectRetained("orders", "1")
 	})
 }
 
@@ -162,25 +159,6 @@ func TestOrphanDoesNotWaitForAQueueOnAFullDisk(t *testing.T) {
 		n.holdOutcomes()
 		n.changeNode(func(self *core.NodeInfo) { self.Cramped = true })
 		n.publishOrphans([]session.Message{orphan(1, 0, false), {ID: 2}}, surveyInterval, session.Unfinished{{ID: 1, Queues: []string{n.queue("archive").Stream.Name}}})
-	})
-}
-
-func TestOrphanWaitsForAllQueuesInAnOlderCluster(t *testing.T) {
-	simulate(t, func(t *testing.T, n *laggingNode) {
-		n.SetVersion(session.ProgressVersion - 1)
-		other := n.open("other").subscribe("orders", 1)
-		n.holdOutcomes()
-		messages := []session.Message{orphan(1, 0, false)}
-		time.AfterFunc(time.Minute, n.server.cancel)
-		go func() { // a later leadership of this node
-			time.Sleep(time.Second)
-			_, err := n.server.publishOutbox(session.Publish{Key: session.KeyOf("/", "till"), Messages: messages})
-			if err != errUnavailable {
-				t.Errorf("got %v, want %v", err, errUnavailable)
-			}
-		}()
-		n.publishOrphans(messages, time.Minute, context.Canceled)
-		other.receive("1").ping()
 	})
 }
 

@@ -163,8 +163,7 @@ func (c *conn) refuseLogin(err error) {
 func (c *conn) vhostRefusal(vhost string, err error) wire.Reason {
 	e, _ := errors.AsType[*amqp.Error](err)
 	switch {
-	case e == nil || e.Code == amqp.ConnectionForced || core.KindOf(e.Cause) == core.Invalid ||
-		core.KindOf(e.Cause) == core.Unavailable:
+	case e == nil || e.Code == amqp.ConnectionForced || core.KindOf(e.Cause) == core.Unavailable:
 		return wire.ServerUnavailable
 	case !c.server.view.HasHost(vhost):
 		return wire.BadUsernameOrPassword

@@ -37,8 +37,7 @@ type nodes struct {
 	awaiting map[session.Node][]func()
 }
 
-// nodeQuestion asks a node to close a connection, or else to update its metadata. Only nodes of release 0.7.0 ask for
-// the latter.
+// nodeQuestion asks a node to close a connection.
 type nodeQuestion struct {
 	conn   uint64
 	reason wire.Reason
@@ -124,8 +123,6 @@ func (s *Server) answerNode(stream *core.Stream, body []byte, done func([]byte, 
 		done(nil, err)
 	} else if stream.Owner.Node != s.view.Here { // it was moved, and is about to be deleted
 		done(nil, errUnavailable)
-	} else if q.conn == 0 {
-		s.core.Cluster().SyncFor(stream.ID, func(err error) { done(nil, err) })
 	} else {
 		s.evictLocal(q.conn, q.reason, func() { done(nil, nil) })
 	}

@@ -26,7 +26,7 @@ type piece struct {
 	offset  int
 	more    bool
 	data    []byte
-	total   int // the size of such a request; earlier releases do not send it
+	total   int // the size of such a request
 }
 
 func (p *piece) fields(c *codec.Coder) {
@@ -127,7 +127,6 @@ func (s *Server) addPiece(p *piece) (receivedRequest, error) {
 		r.data = p.data
 		return r, nil
 	}
-	r.reserved.Resize(leaderCopies * size)
 	if r.data == nil {
 		r.data = make([]byte, 0, size)
 	}

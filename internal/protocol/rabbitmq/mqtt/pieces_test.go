@@ -34,7 +34,7 @@ func TestLeaderRefusesLargeRequestsUntilEarlierOnesAreAnswered(t *testing.T) {
 	})
 }
 
-func TestSlowPiecesOfAnEarlierReleaseAreAssembled(t *testing.T) {
+func TestSlowPiecesAreAssembled(t *testing.T) {
 	simulate(t, func(t *testing.T, n *laggingNode) {
 		var got string
 		handle := n.server.assemble(func(_ *core.Stream, body []byte, done func([]byte, error)) {
@@ -43,7 +43,7 @@ func TestSlowPiecesOfAnEarlierReleaseAreAssembled(t *testing.T) {
 		})
 		const want = "abcd"
 		for i := range want {
-			p := piece{request: 1, offset: i, more: i+1 < len(want), data: []byte{want[i]}}
+			p := piece{request: 1, offset: i, more: i+1 < len(want), data: []byte{want[i]}, total: len(want)}
 			handle(nil, codec.Append(nil, p.fields), func(_ []byte, err error) { n.must(err) })
 			pass(time.Duration(pieceTimeout) / 2)
 		}

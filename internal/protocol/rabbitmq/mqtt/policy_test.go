@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"trine/internal/protocol/rabbitmq/mqtt/session"
 	"trine/internal/protocol/rabbitmq/mqtt/wire"
 )
 
@@ -104,22 +103,6 @@ func TestRetainedMessagesWithQoS2ArriveOnceAcrossANodeFailure(t *testing.T) {
 			t.Fatalf("got %q, want the release of the deleted message", got)
 		}
 		hub.want("PUBLISH 2 QoS 2 dup retain").release().ping()
-	})
-}
-
-func TestOlderClusterKeepsRetainedMessagesInTheQueue(t *testing.T) {
-	simulate(t, func(t *testing.T, n *laggingNode) {
-		n.SetVersion(session.ProgressVersion - 1)
-		n.setPolicy("hub", `{"max-length": 10}`)
-		n.open("publisher").retainMany(1, 2)
-		hub := n.open("hub").subscribe("config/+", 2).want("PUBLISH 0 QoS 2 retain")
-		id := hub.last
-		s := hub.release().ping().server()
-		s.locked(func() {
-			if st := s.stateRequest(session.Update).State; id > sessionIDs || st.Replay != nil || st.ReservedTo != 0 {
-				t.Errorf("the packet ID is %d, and the state is %+v", id, st)
-			}
-		})
 	})
 }
 

@@ -94,30 +94,25 @@ func waitingFor(requests []*session.Request) (queues [][]int) {
 
 func TestProgressOfAMessageIsCommittedOnceAfterItHasWaited(t *testing.T) {
 	const interval = time.Duration(progressInterval)
-	for version, want := range map[int][]string{
-		session.ProgressVersion:     {"[]", "[[2]]", "[[]]", "[[]]", "[[2]]", "[]", "[[2 2]]"},
-		session.ProgressVersion - 1: {"[]", "[]", "[[]]", "[[]]", "[]", "[]", "[[]]"},
-	} {
-		simulate(t, func(t *testing.T, n *laggingNode) {
-			n.SetVersion(version)
-			n.addFullQueue()
-			n.holdOutcomes()
-			c := n.open("till").publish2(1, "first", false).write(&wire.Publish{Topic: "orders", QoS: 1, PacketID: 9})
-			requests := n.observe()
-			for i, step := range []func(){
-				func() { pass(interval - 1) },
-				func() { pass(1) },
-				func() { c.publish2(2, "second", false) },
-				func() { n.must(c.peer.commit(t.Context())) },
-				func() { pass(interval) },
-				func() { pass(3 * interval) },
-				c.drop,
-			} {
-				step()
-				n.expect(fmt.Sprint("step ", i), waitingFor(requests()), want[i])
-			}
-		})
-	}
+	want := []string{"[]", "[[2]]", "[[]]", "[[]]", "[[2]]", "[]", "[[2 2]]"}
+	simulate(t, func(t *testing.T, n *laggingNode) {
+		n.addFullQueue()
+		n.holdOutcomes()
+		c := n.open("till").publish2(1, "first", false).write(&wire.Publish{Topic: "orders", QoS: 1, PacketID: 9})
+		requests := n.observe()
+		for i, step := range []func(){
+			func() { pass(interval - 1) },
+			func() { pass(1) },
+			func() { c.publish2(2, "second", false) },
+			func() { n.must(c.peer.commit(t.Context())) },
+			func() { pass(interval) },
+			func() { pass(3 * interval) },
+			c.drop,
+		} {
+			step()
+			n.expect(fmt.Sprint("step ", i), waitingFor(requests()), want[i])
+		}
+	})
 }
 
 func TestProgressIsDueOnlyForAnOldUnrecordedMessage(t *testing.T) {
@@ -152,16 +147,13 @@ func TestProgressIsDueOnlyForAnOldUnrecordedMessage(t *testing.T) {
 }
 
 func TestRefusalIsRememberedOnlyForAMessageInTheOutbox(t *testing.T) {
-	for version, want := range map[int]int{session.ProgressVersion: 1, session.ProgressVersion - 1: 0} {
-		simulate(t, func(t *testing.T, n *laggingNode) {
-			n.SetVersion(version)
-			n.addFullQueue()
-			c := n.open("till").publish2(7, "x", false).want("PUBREC 7 0x97").write(&wire.Publish{Topic: "orders", QoS: 1, PacketID: 8}).want("PUBACK 8 0x97")
-			c.peer.locked(func() {
-				n.expect("refusals, and those without an outcome", []int{len(c.peer.state.refused), len(c.peer.inbound.refusing)}, []int{want, 0})
-			})
+	simulate(t, func(t *testing.T, n *laggingNode) {
+		n.addFullQueue()
+		c := n.open("till").publish2(7, "x", false).want("PUBREC 7 0x97").write(&wire.Publish{Topic: "orders", QoS: 1, PacketID: 8}).want("PUBACK 8 0x97")
+		c.peer.locked(func() {
+			n.expect("refusals, and those without an outcome", []int{len(c.peer.state.refused), len(c.peer.inbound.refusing)}, []int{1, 0})
 		})
-	}
+	})
 }
 
 func TestOffsetIsSentOnlyIfEveryPossibleLastCommitReservesIt(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/tests/support/inventory"
 )
@@ -71,13 +72,13 @@ func TestLocalEndUsesOnlyTheCredentialsAndVirtualHostOfItsURI(t *testing.T) {
 }
 
 func TestNewKeysRequireTheirClusterVersion(t *testing.T) {
-	for key, isNew := range map[string]bool{`"src-protocol": "amqp091"`: false, `"src-protocol": "local"`: true,
-		`"dest-protocol": "local"`: true, `"src-consumer-name": ""`: true, `"src-delete-after-duration": 1`: true} {
+	for key, isNew := range map[string]bool{`"src-protocol": "local"`: false, `"dest-protocol": "local"`: false, `"src-consumer-name": ""`: false,
+		`"src-delete-after-duration": 1`: false, `"dest-unroutable": "drop"`: true} {
 		d, err := parse(t, `"src-queue": "q", `+key)
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, after := d.CheckVersion(localShovelVersion-1), d.CheckVersion(localShovelVersion)
+		before, after := d.CheckVersion(core.OldestVersion), d.CheckVersion(core.SafeDefaultsVersion)
 		if (before != nil) != isNew || after != nil {
 			t.Errorf("%s: got %v before the version is raised, and %v afterward", key, before, after)
 		}

@@ -69,14 +69,6 @@ func TestHandshakeIsRefused(t *testing.T) {
 			c.call(wire.VirtualHostAccessFailure, command(wire.Open).Text("other"))
 			equal(c.t, "reason", c.expectClose(wire.VirtualHostAccessFailure), "vhost other not found")
 		},
-		"old cluster version": func(n *node, c *client) {
-			n.core.SetVersion(7)
-			c.login("guest", 0, 0)
-			c.call(wire.VirtualHostAccessFailure, command(wire.Open).Text("/"))
-			if reason := c.expectClose(wire.VirtualHostAccessFailure); !strings.Contains(reason, "trine cluster raise") {
-				c.t.Errorf("reason %q has no remedy", reason)
-			}
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

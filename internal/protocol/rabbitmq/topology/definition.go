@@ -201,7 +201,7 @@ func SetPolicy(c front.Cluster, tx *front.Tx, p Policy) error {
 }
 
 // SetOperatorPolicy puts a policy that bounds the others.
-func SetOperatorPolicy(c front.Cluster, tx *front.Tx, p Policy) error {
+func SetOperatorPolicy(tx *front.Tx, p Policy) error {
 	return putPolicy(tx, "set operator policy", OperatorKey(p.VHost, p.Name), p)
 }
 

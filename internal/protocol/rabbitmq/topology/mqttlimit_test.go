@@ -33,16 +33,11 @@ func TestOnlyAUserPolicyRaisesOnlyTheBuiltInMQTTLimit(t *testing.T) {
 		{session, 10, 3 * builtIn, 0, 10},
 		{"orders", builtIn, 3 * builtIn, 0, builtIn},
 	} {
-		p := policies{list: limit(c.user), operators: limit(c.operator), version: mqttLengthVersion}
+		p := policies{list: limit(c.user), operators: limit(c.operator), version: core.OldestVersion}
 		label := Label{Kind: Quorum, Arguments: wire.Table(nil).PutInt("x-max-length", c.argument)}
 		got := p.effective("/", c.queue, label).Settings(label).LengthMax
 		if got != c.want {
 			t.Errorf("%+v: got the limit %d", c, got)
-		}
-		p.version--
-		got = p.effective("/", c.queue, label).Settings(label).LengthMax
-		if got != min(c.want, builtIn) {
-			t.Errorf("%+v: got the limit %d in a cluster with older nodes", c, got)
 		}
 	}
 }

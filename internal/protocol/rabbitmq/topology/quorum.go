@@ -8,8 +8,7 @@ import (
 // RetryTypes are the values of x-delayed-retry-type and of the policy key delayed-retry-type.
 var RetryTypes = []string{"disabled", "all", "failed", "returned"}
 
-// quorumOptions returns the options of a quorum queue with the given arguments. They are zero until the cluster
-// version permits them.
+// quorumOptions returns the options of a quorum queue with the given arguments.
 func (e *Effective) quorumOptions(args wire.Table) core.QueueOptions {
 	return core.QueueOptions{StrictPriorities: true, TrackReturns: true, Retry: e.retryDelay(args),
 		DisconnectedMs: max(least(args.Int("x-consumer-disconnected-timeout", -1), e.DisconnectedTimeout), 0)}

@@ -42,7 +42,7 @@ func (v *View) Target(s *core.Stream) (t reconcile.Target) {
 	} else {
 		t.Queue = e.changedSettings(q, false)
 	}
-	lacksOptions := t.Queue != nil && t.Queue.TrackReturns && (s.Queue == nil || !s.Queue.TrackReturns) // of a later cluster version
+	lacksOptions := t.Queue != nil && t.Queue.TrackReturns && (s.Queue == nil || !s.Queue.TrackReturns) // in an old data directory
 	t.Unconfigured = e.user == nil && e.operator == nil && !lacksOptions
 	return t
 }

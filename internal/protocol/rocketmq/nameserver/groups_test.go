@@ -89,19 +89,17 @@ func TestBrokerHasItsFixedPortOnlyAtASharedAddress(t *testing.T) {
 		name     string
 		hosts    [2]string
 		balancer string // of node 1
-		newest   int    // of node 2
 		want     string
 	}{
-		{"separate addresses", [2]string{"a", "b"}, "", 17, "a:10911"},
-		{"shared address", [2]string{"lb", "lb"}, "", 17, "lb:10921"},
-		{"shared with an older release", [2]string{"lb", "lb"}, "", 16, "lb:10911"},
-		{"first node behind a load balancer", [2]string{"lb", "b"}, "lb", 16, "lb:10921"},
-		{"own address despite a load balancer", [2]string{"a", "b"}, "lb", 17, "a:10911"},
-		{"no advertised host", [2]string{"", ""}, "", 17, "dialed:10911"},
+		{"separate addresses", [2]string{"a", "b"}, "", "a:10911"},
+		{"shared address", [2]string{"lb", "lb"}, "", "lb:10921"},
+		{"first node behind a load balancer", [2]string{"lb", "b"}, "lb", "lb:10921"},
+		{"own address despite a load balancer", [2]string{"a", "b"}, "lb", "a:10911"},
+		{"no advertised host", [2]string{"", ""}, "", "dialed:10911"},
 	} {
 		nodes := make([]core.NodeInfo, 2)
-		for i, newest := range []int{17, c.newest} {
-			nodes[i] = core.NodeInfo{Peer: core.Peer{Node: core.NodeID(i + 1)}, Alive: true, Newest: newest,
+		for i := range nodes {
+			nodes[i] = core.NodeInfo{Peer: core.Peer{Node: core.NodeID(i + 1)}, Alive: true,
 				Addresses: map[string]string{topology.AddressName: c.hosts[i] + ":10911"}}
 		}
 		nodes[0].Addresses[front.LoadBalancerKey] = c.balancer

@@ -12,7 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rocketmq/proxy/v2"
+	v2 "trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
 )
 
@@ -53,16 +53,6 @@ func (c *calls) await(group, topic string) []*v2.Message {
 	}
 	c.t.Fatalf("%s gets nothing of %s", group, topic)
 	return nil
-}
-
-func TestLiteTopicsNeedTheirClusterVersion(t *testing.T) {
-	c := serveLite(t)
-	c.broker.SetVersion(3)
-	c.sendLite("a", "early")
-	c.subscribe(v2.Code_NOT_IMPLEMENTED, "a")
-	c.broker.SetVersion(4)
-	c.subscribe(v2.Code_OK, "a")
-	c.await("group", "topic")
 }
 
 func TestALiteMessageThatFailsTooOftenBecomesADeadLetter(t *testing.T) {

@@ -199,11 +199,11 @@ func rotate[T any](recipients []T, number int64) []T {
 }
 
 // askLocalProducer sends CheckTransaction with the half message m to a producer on this node that may publish to the real
-// topic, and reports whether there was one. The check's number is 0 if a node of an earlier release has requested it.
+// topic, and reports whether there was one.
 func (s *Service) askLocalProducer(halfQueue *topology.Queue, k check, m *message.Message, stored core.Stamp) bool {
 	group, topic, id := string(m.Prop(wire.PropProducerGroup)), string(m.Prop(wire.PropRealTopic)), string(m.Prop(wire.PropUniqueKey))
 	props := wire.WithoutProps(nil, m.Props, wire.PropCheckTimes)
-	if numbered := wire.AppendProp(props, wire.PropCheckTimes, strconv.FormatInt(k.number, 10)); k.number > 0 && len(numbered) <= wire.PropsBytesMax {
+	if numbered := wire.AppendProp(props, wire.PropCheckTimes, strconv.FormatInt(k.number, 10)); len(numbered) <= wire.PropsBytesMax {
 		props = numbered
 	}
 	sendIfAllowed := func(c *conn.Conn) bool {
@@ -339,13 +339,13 @@ func (s *Service) ServeCheck(w http.ResponseWriter, r *http.Request) {
 	}
 	queue, queueErr := strconv.ParseUint(r.FormValue("queue"), 10, 32)
 	offset, offsetErr := strconv.ParseInt(r.FormValue("offset"), 10, 64)
+	number, numberErr := strconv.ParseInt(r.FormValue("check"), 10, 64)
 	q := s.Node.View.Queue(uint32(queue))
-	if queueErr != nil || offsetErr != nil || q == nil || q.Topic != topology.HalfTopic || q.Stream.Load() == nil {
+	if queueErr != nil || offsetErr != nil || numberErr != nil || q == nil || q.Topic != topology.HalfTopic || q.Stream.Load() == nil {
 		w.WriteHeader(http.StatusNotFound)
 		return
 	}
-	k := check{half: core.Offset(offset)}
-	k.number, _ = strconv.ParseInt(r.FormValue("check"), 10, 64) // earlier releases do not send it
+	k := check{half: core.Offset(offset), number: number}
 	sent := make(chan bool, 1)
 	s.Store.Fetch(q.Stream.Load(), k.half, func(m *message.Message, stored core.Stamp, err error) {
 		sent <- err == nil && s.askLocalProducer(q, k, m, stored)

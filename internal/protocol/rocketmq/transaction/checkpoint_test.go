@@ -67,43 +67,40 @@ func TestSuccessorSkipsWhatHasEndedBehindAnOpenTransaction(t *testing.T) {
 }
 
 func TestSuccessorsFindExactlyTheOpenTransactions(t *testing.T) {
-	for _, version := range []int{core.CompactStateVersion - 1, core.CompactStateVersion} {
-		s, r := Transactional(t)
-		s.Broker.SetVersion(version)
-		random, open := rand.New(rand.NewPCG(1, 2)), map[string]Fields{}
-		for step := range 600 {
-			ids := slices.Sorted(maps.Keys(open))
-			switch n := random.IntN(20); {
-			case n < 7 || len(ids) < 2:
-				id := strconv.Itoa(1000 + step)
-				open[id] = r.Prepare(id, neverChecked)
-			case n < 14:
-				id := ids[random.IntN(len(ids))]
-				r.Decide(open[id], Rollback, wire.Success)
-				delete(open, id)
-			case n < 16:
-				s.Sim.Advance(time.Second)
-			case n < 17: // the reader of ops falls behind
-				s.FailOn("read", topology.OpTopic)
-			case n < 18: // or gets ahead
-				s.FailOn("read", topology.HalfTopic+"/")
-				for range 2 {
-					half := r.Prepare("early op", neverChecked)
-					op := transaction.NewOp(core.Offset(half["tranStateTableOffset"].(int64)), 0, 0, wire.Host{})
-					s.Store.Put(topology.OpTopic, topology.HomeGroup(1), 0, op, func(error) {})
-				}
-				s.Sim.Advance(time.Second)
-				s.Broker.Fail(nil)
-			default:
-				s.Broker.Fail(nil)
-				s = s.TakeOver(t)
-				wantOpen(t, s, strings.Join(ids, " "))
+	s, r := Transactional(t)
+	random, open := rand.New(rand.NewPCG(1, 2)), map[string]Fields{}
+	for step := range 600 {
+		ids := slices.Sorted(maps.Keys(open))
+		switch n := random.IntN(20); {
+		case n < 7 || len(ids) < 2:
+			id := strconv.Itoa(1000 + step)
+			open[id] = r.Prepare(id, neverChecked)
+		case n < 14:
+			id := ids[random.IntN(len(ids))]
+			r.Decide(open[id], Rollback, wire.Success)
+			delete(open, id)
+		case n < 16:
+			s.Sim.Advance(time.Second)
+		case n < 17: // the reader of ops falls behind
+			s.FailOn("read", topology.OpTopic)
+		case n < 18: // or gets ahead
+			s.FailOn("read", topology.HalfTopic+"/")
+			for range 2 {
+				half := r.Prepare("early op", neverChecked)
+				op := transaction.NewOp(core.Offset(half["tranStateTableOffset"].(int64)), 0, 0, wire.Host{})
+				s.Store.Put(topology.OpTopic, topology.HomeGroup(1), 0, op, func(error) {})
 			}
+			s.Sim.Advance(time.Second)
+			s.Broker.Fail(nil)
+		default:
+			s.Broker.Fail(nil)
+			s = s.TakeOver(t)
+			wantOpen(t, s, strings.Join(ids, " "))
 		}
-		half, _ := s.Offsets.Committed(offsets.TransactionReader, s.BrokerQueue(topology.HalfTopic))
-		Equal(t, "the position has advanced", half > 0, true)
-		Equal(t, "a snapshot is stored", s.Offsets.Snapshot(s.BrokerQueue(topology.HalfTopic)) != nil, version == core.CompactStateVersion)
 	}
+	half, _ := s.Offsets.Committed(offsets.TransactionReader, s.BrokerQueue(topology.HalfTopic))
+	Equal(t, "the position has advanced", half > 0, true)
+	Equal(t, "a snapshot is stored", s.Offsets.Snapshot(s.BrokerQueue(topology.HalfTopic)) != nil, true)
 }
 
 func TestSnapshotIsDiscardedIfItsOpsAreLost(t *testing.T) {

@@ -14,9 +14,7 @@ import (
 	"trine/internal/protocol/kafka/txn"
 )
 
-// TestPermissionsBehindMarkersNeedTheirClusterVersion: a coordinator of an earlier release would not look for such a
-// transaction.
-func TestPermissionsBehindMarkersNeedTheirClusterVersion(t *testing.T) {
+func TestPermissionBehindMarkersComesFromAnotherNode(t *testing.T) {
 	run(t, "", func(n *nodes) {
 		n.onAsk(func(_ *core.Stream, body []byte, done func([]byte, error)) {
 			q := &kmsg.AddPartitionsToTxnRequest{Version: 5}
@@ -28,15 +26,12 @@ func TestPermissionsBehindMarkersNeedTheirClusterVersion(t *testing.T) {
 			done(a.AppendTo(nil), err)
 		})
 		d := n.desk(elsewhere{n.b})
-		for version, want := range map[int][]core.Offset{3: nil, 4: {41}} {
-			n.b.SetVersion(version)
-			a, err := front.Await(n.ctx, func(done func(txn.Answer, error)) {
-				d.Join("x", &txn.Add{Version: 2, Behind: true, Partitions: []txn.Partition{{Topic: "t"}}},
-					func(a txn.Answer) { done(a, nil) })
-			})
-			if err != nil || a.Code != errcode.None || !slices.Equal(a.Behind, want) {
-				n.t.Errorf("version %d: %+v, %v", version, a, err)
-			}
+		a, err := front.Await(n.ctx, func(done func(txn.Answer, error)) {
+			d.Join("x", &txn.Add{Version: 2, Behind: true, Partitions: []txn.Partition{{Topic: "t"}}},
+				func(a txn.Answer) { done(a, nil) })
+		})
+		if err != nil || a.Code != errcode.None || !slices.Equal(a.Behind, []core.Offset{41}) {
+			n.t.Errorf("got %+v, %v", a, err)
 		}
 	})
 }

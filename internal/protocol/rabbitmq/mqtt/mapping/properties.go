@@ -50,8 +50,7 @@ func mapProperties(f *amqp.Fields, p *wire.Properties) (exact bool) {
 	if t := p.ResponseTopic; t.Present {
 		key := topickey.Address(t.Value)
 		f.Headers = f.Headers.PutString(responseTopicHeader, key)
-		// An earlier release takes every dot of a key for a slash.
-		exact = exact && !strings.Contains(t.Value, ".") && topickey.Topic([]byte(key)) == t.Value
+		exact = exact && topickey.Topic([]byte(key)) == t.Value
 	}
 	if c := p.CorrelationData; c.Present && len(c.Value) <= shortStringMax && mqtttopic.ValidString(string(c.Value)) {
 		f.Flags, f.CorrelationID = f.Flags|amqp.HasCorrelationID, c.Value

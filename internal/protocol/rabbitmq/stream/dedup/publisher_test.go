@@ -193,11 +193,3 @@ func TestClosedPublisherReportsNoOutcomes(t *testing.T) {
 	f.Idle()
 	f.expect("outcomes", append(c.confirmed, c.failed...), "[]")
 }
-
-func TestPublishingFailsBelowTheClusterVersion(t *testing.T) {
-	f := setup(t)
-	f.SetVersion(core.TrackingVersion - 1)
-	c := f.connect("p")
-	f.publish(c, 1)
-	f.expect("failed", c.failed, "[1]")
-}

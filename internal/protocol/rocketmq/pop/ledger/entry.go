@@ -53,7 +53,7 @@ type Extend struct {
 	Held
 	Now   core.Stamp // the new At
 	Until core.Stamp
-	// Uncounted excludes the current delivery from the count. Earlier releases ignore it.
+	// Uncounted excludes the current delivery from the count.
 	Uncounted bool
 }
 
