@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"net/url"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -81,8 +80,7 @@ type charts struct {
 	store *timeseries.Store
 
 	mu      sync.Mutex
-	answers map[ChartQuery]map[core.NodeID][]timeseries.Average
-	recent  []ChartQuery // the keys of answers, least recently used first
+	answers recentlyUsed[ChartQuery, map[core.NodeID][]timeseries.Average]
 }
 
 // Chart combines the samples of all nodes. The caller must check that the user may see the subject.
@@ -134,15 +132,10 @@ func (s *Survey) Chart(ctx context.Context, q ChartQuery) (*Chart, error) {
 func (c *charts) withEarlierAnswers(q ChartQuery, answers map[core.NodeID][]timeseries.Average) map[core.NodeID][]timeseries.Average {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := map[core.NodeID][]timeseries.Average{}
-	maps.Copy(all, c.answers[q])
+	all, earlier := map[core.NodeID][]timeseries.Average{}, c.answers.use(q)
+	maps.Copy(all, *earlier)
 	maps.Copy(all, answers)
-	c.answers[q] = all
-	c.recent = append(slices.DeleteFunc(c.recent, func(other ChartQuery) bool { return other == q }), q)
-	if len(c.recent) > historiesMax {
-		delete(c.answers, c.recent[0])
-		c.recent = slices.Delete(c.recent, 0, 1)
-	}
+	*earlier = all
 	return all
 }
 

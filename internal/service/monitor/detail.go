@@ -242,7 +242,7 @@ func (s *Survey) history(ctx context.Context, o *Object) []Moment {
 		reports[p.Node] = p.V
 	}
 	now := front.Time(s.core.Cluster())
-	return total(s.historyOf(o, now).merge(reports, now), reports, now)
+	return total(s.historyOf(o).merge(reports, now), reports, now)
 }
 
 // ownHistory gives what this node remembers of an object's streams.

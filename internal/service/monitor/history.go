@@ -12,14 +12,34 @@ import (
 // historyFor is the period that a history covers.
 const historyFor = momentsMax * sampleEvery
 
-// historiesMax is the number of queues and topics whose history is cached.
+// historiesMax is the number of histories, and of charts, whose samples are cached.
 const historiesMax = 64
+
+// recentlyUsed keeps a value for each of the last historiesMax keys. The caller synchronizes access.
+type recentlyUsed[K comparable, V any] []keyedValue[K, V] // least recently used first
+
+type keyedValue[K comparable, V any] struct {
+	key   K
+	value *V
+}
+
+// use returns the value of a key, which is zero at first.
+func (r *recentlyUsed[K, V]) use(key K) *V {
+	entry := keyedValue[K, V]{key, new(V)}
+	if i := slices.IndexFunc(*r, func(e keyedValue[K, V]) bool { return e.key == key }); i >= 0 {
+		entry = (*r)[i]
+		*r = slices.Delete(*r, i, i+1)
+	} else if len(*r) == historiesMax {
+		*r = slices.Delete(*r, 0, 1)
+	}
+	*r = append(*r, entry)
+	return entry.value
+}
 
 // historyCache keeps the samples that each node has reported, so that they outlive that node's failure or restart.
 type historyCache struct {
-	mu      sync.Mutex
-	byNode  map[core.NodeID][]Moment // oldest first; shared
-	updated time.Time                // guarded by Survey.mu
+	mu     sync.Mutex
+	byNode map[core.NodeID][]Moment // oldest first; shared
 }
 
 // merge adds the nodes' latest reports, and returns the samples of the last historyFor by node.
@@ -41,29 +61,14 @@ func (c *historyCache) merge(reports map[core.NodeID][]Moment, now time.Time) ma
 }
 
 // historyOf returns the cache for a queue or topic, evicting the least recently used one if necessary.
-func (s *Survey) historyOf(o *Object, now time.Time) *historyCache {
+func (s *Survey) historyOf(o *Object) *historyCache {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := core.StreamID(0) // a new object of the same name starts a new history
 	if parts := s.partsLocked(o); len(parts) > 0 {
 		key = parts[0].ID
 	}
-	c := s.histories[key]
-	if c == nil {
-		if len(s.histories) >= historiesMax {
-			victim, used := key, now
-			for id, other := range s.histories {
-				if !other.updated.After(used) {
-					victim, used = id, other.updated
-				}
-			}
-			delete(s.histories, victim)
-		}
-		c = &historyCache{}
-		s.histories[key] = c
-	}
-	c.updated = now
-	return c
+	return s.histories.use(key)
 }
 
 // total adds up the samples of all nodes. It omits the newest samples until every reporting node has taken them.

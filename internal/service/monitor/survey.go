@@ -69,7 +69,7 @@ type Survey struct {
 
 	mu        sync.Mutex // guards objects and histories
 	objects   objects
-	histories map[core.StreamID]*historyCache // by an object's first stream
+	histories recentlyUsed[core.StreamID, historyCache] // by an object's first stream
 }
 
 // List is what all nodes told together, and those of which there is no answer.
@@ -81,11 +81,11 @@ type List[T any] struct {
 // New begins to take samples of what this node leads, until Close. Without traffic nobody says how much
 // clients are given.
 func New(c front.Core, nodes *auth.Nodes, sources []Source, traffic *counters.Tally) *Survey {
-	s := &Survey{core: c, nodes: nodes, sources: sources, traffic: traffic, histories: map[core.StreamID]*historyCache{}}
+	s := &Survey{core: c, nodes: nodes, sources: sources, traffic: traffic}
 	ctx, cancel := context.WithCancel(context.Background())
 	s.ctx, s.stops, s.inspection.warnings = ctx, []func(){cancel}, map[int][]Warning{}
 	s.sampler = &sampler{core: c, given: traffic, led: map[core.StreamID]*track{}}
-	s.charts.store, s.charts.answers = timeseries.New(), map[ChartQuery]map[core.NodeID][]timeseries.Average{}
+	s.charts.store = timeseries.New()
 	s.Messages = messages.NewBrowser(c, nodes, PartPath+"?of="+ofQueue+"&")
 	c.Streams().Watch("", func(*core.Stream, bool) { s.changes.Add(1) })
 	s.figures.Ask = s.askFigures

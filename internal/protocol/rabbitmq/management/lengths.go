@@ -75,9 +75,8 @@ func (l *lengths) take(id core.StreamID, now time.Time, i *core.QueueInfo) serie
 // lengthDetails says how a queue's length changes, with the samples that are asked for.
 func lengthDetails(samples series, want span, of []topology.Count) object {
 	rate := 0.0
-	if n := len(samples); n > 1 {
-		a, b := &samples[n-2], &samples[n-1]
-		rate = (float64(sum(b.Value, of)) - float64(sum(a.Value, of))) * 1000 / float64(b.At-a.At)
+	if first, last, seconds := samples.Window(counters.Interval); seconds > 0 {
+		rate = (float64(sum(last, of)) - float64(sum(first, of))) / seconds
 	}
 	return details(rate, want, samples, of)
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rocketmq/topology"
@@ -14,10 +15,10 @@ import (
 type Figures struct {
 	mu      sync.RWMutex
 	counts  map[key]*count
-	brokers map[string]*Broker // by the names that clients know
-	spans   [spanCount]span
-	began   core.Now // the first Tick
-	now     core.Now // the last one
+	brokers map[string]*Broker                    // by the names that clients know
+	ticks   [spanCount]counters.Series[core.Time] // when the samples of each span were taken
+	began   core.Now                              // the first Tick
+	now     core.Now                              // the last one
 }
 
 // key says what is counted: what one consumer group gets of a queue, or with "" what is sent to it.
@@ -30,8 +31,8 @@ type key struct {
 type count struct {
 	broker *Broker
 	total  counters.Volume
-	next   atomic.Int64              // behind the last message that a consumer was given
-	past   [spanCount][]counters.Sum // the newest last
+	next   atomic.Int64 // behind the last message that a consumer was given
+	past   [spanCount]counters.Series[counters.Sum]
 }
 
 // The spans of time that are looked back on.
@@ -42,18 +43,12 @@ const (
 	spanCount
 )
 
-// span is how often a sample is taken for a span, how many make it up, and when they were taken.
-type span struct {
-	every core.Time
-	keeps int
-	at    []core.Time // the newest last
-}
+// spans has the time between the samples of each span, and its length.
+var spans = [spanCount]struct{ every, length time.Duration }{
+	Minute: {10 * time.Second, time.Minute}, Hour: {10 * time.Minute, time.Hour}, Day: {time.Hour, 24 * time.Hour}}
 
 // New makes Figures of nothing.
-func New() *Figures {
-	return &Figures{counts: map[key]*count{}, brokers: map[string]*Broker{}, spans: [spanCount]span{{every: 10 * core.Second, keeps: 6},
-		{every: 10 * 60 * core.Second, keeps: 6}, {every: 3600 * core.Second, keeps: 24}}}
-}
+func New() *Figures { return &Figures{counts: map[key]*count{}, brokers: map[string]*Broker{}} }
 
 // Sent counts messages that a queue took from a client, and how long it was until they held.
 func (f *Figures) Sent(q *topology.Queue, messages, bytes int, took core.Time) {
@@ -116,29 +111,24 @@ func (f *Figures) Tick(now core.Now, there func(queue uint32) bool) {
 	for _, b := range f.brokers {
 		b.sample(now)
 	}
-	for i := range f.spans {
-		s := &f.spans[i]
-		if n := len(s.at); n > 0 && now.Mono < s.at[n-1]+s.every {
+	at := int64(now.Mono / core.Millisecond)
+	for i, span := range spans {
+		ticks := &f.ticks[i]
+		if n := len(*ticks); n > 0 && now.Mono < (*ticks)[n-1].Value+core.Time(span.every) {
 			continue
 		}
-		begins := len(s.at) == 0
-		s.at = append(s.at, now.Mono)
-		s.at = s.at[max(len(s.at)-s.keeps, 0):]
+		begins, keep := len(*ticks) == 0, span.length-span.every // the current interval completes the span
+		ticks.Add(at, now.Mono, keep)
 		for k, c := range f.counts {
-			if !there(k.queue) {
+			sum, past, dayAgo := c.total.Read(), c.past[i], at-span.length.Milliseconds()
+			if !there(k.queue) || i == Day && len(past) > 0 && past[0].At <= dayAgo && past.At(dayAgo) == sum {
 				delete(f.counts, k)
 				continue
 			}
-			sum := c.total.Read()
 			if begins {
 				sum = counters.Sum{} // what was counted already came within the span
 			}
-			past := append(c.past[i], sum)
-			if i == Day && len(past) > s.keeps && past[0] == past[s.keeps] {
-				delete(f.counts, k)
-				continue
-			}
-			c.past[i] = past[max(len(past)-s.keeps, 0):]
+			c.past[i].Add(at, sum, keep)
 		}
 	}
 }
@@ -195,16 +185,16 @@ func (f *Figures) within(cs []*count) (sums []Within, known bool) {
 		total := c.total.Read()
 		for i := range sums {
 			var before counters.Sum // nothing, where the count is younger than the span
-			if len(c.past[i]) == len(f.spans[i].at) && len(c.past[i]) > 0 {
-				before = c.past[i][0]
+			if past := c.past[i]; len(past) > 0 && past[0].At <= f.ticks[i][0].At {
+				before = past.At(f.ticks[i][0].At)
 			}
 			sums[i].Messages += total.Messages - before.Messages
 			sums[i].Bytes += total.Bytes - before.Bytes
 		}
 	}
 	for i := range sums {
-		if at := f.spans[i].at; len(at) > 0 {
-			sums[i].Seconds = float64(f.now.Mono-at[0]) / float64(core.Second)
+		if ticks := f.ticks[i]; len(ticks) > 0 {
+			sums[i].Seconds = float64(f.now.Mono-ticks[0].Value) / float64(core.Second)
 		}
 	}
 	return sums, len(cs) > 0
