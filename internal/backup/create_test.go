@@ -246,7 +246,6 @@ func TestBackupWaitsBrieflyForANodeThatDoesNotRespond(t *testing.T) {
 		"this node fails":  {"keep", -1, "node 1 did not respond", 4 * time.Second},
 	}, func(t *testing.T, row row) {
 		c, began := newCluster(t), time.Now()
-		c.editNodes(func(n *core.NodeInfo) { n.Newest = int(n.Node) })
 		c.fail(row.call, row.times, errRefused)
 		authtest.Error(t, "backup", c.s.Write(t.Context(), Choice{}, new(bytes.Buffer)), row.err)
 		expect(t, "duration", time.Since(began), row.took)

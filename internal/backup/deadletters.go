@@ -40,8 +40,7 @@ func (b *writing) writeDeadLetters(ctx context.Context) error {
 	return nil
 }
 
-// restoreDeadLetters marks the messages of a staged queue that were waiting to be dead-lettered. In a cluster that is
-// too old for that, they stay ready.
+// restoreDeadLetters marks the messages of a staged queue that were waiting to be dead-lettered.
 func (r *restoring) restoreDeadLetters(ctx context.Context, st *staged) error {
 	if st.next == 0 {
 		return nil

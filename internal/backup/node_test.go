@@ -21,7 +21,7 @@ func startNode(t *testing.T, dir string) *node.Node {
 	}
 	registered := func(i core.NodeInfo) bool { return i.Alive && i.Peer == n.Self() }
 	deadline := time.Now().Add(time.Minute)
-	for !slices.ContainsFunc(n.Cluster().Nodes(), registered) || n.Cluster().Version() < core.TrackingVersion {
+	for !slices.ContainsFunc(n.Cluster().Nodes(), registered) || n.Cluster().Version() < core.OldestVersion {
 		if time.Now().After(deadline) {
 			n.Close()
 			t.Fatal("timed out waiting for the node to join its cluster")

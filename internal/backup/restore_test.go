@@ -42,8 +42,7 @@ func TestRestoreIsRefusedWithTheReason(t *testing.T) {
 	}
 	one := Choice{Topics: []string{"jobs"}}
 	inVirtualTime(t, map[string]row{
-		"version 1": {func(c *testCluster) { c.broker.SetVersion(1) }, Wish{}, "requires cluster version 2"},
-		"standby":   {func(c *testCluster) { c.put(doc(core.ReadOnlyKey, "x")) }, Wish{}, "restore the backup on the primary"},
+		"standby": {func(c *testCluster) { c.put(doc(core.ReadOnlyKey, "x")) }, Wish{}, "restore the backup on the primary"},
 		"no node": {func(c *testCluster) {
 			c.editNodes(func(n *core.NodeInfo) { n.Draining, n.Witness, n.Alive = n.Node == 1, n.Node == 2, n.Node != 3 })
 		}, Wish{}, "no node can host new replicas"},
@@ -148,11 +147,10 @@ func expectNotes(t *testing.T, done *Restored, want ...string) {
 	}
 }
 
-func TestMinimumZonesRequireTheirClusterVersion(t *testing.T) {
+func TestRestoreNotesMinimumsThatTheClusterCannotMeet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source, c := newCluster(t), newCluster(t)
 		source.topic("kafka/plain/0")
-		c.broker.SetVersion(2)
 		c.restore(source.backup(Choice{}), Wish{})
 		policy := core.InSync(4, 4, core.FlushEach)
 		policy.MinZones = 2
@@ -160,9 +158,6 @@ func TestMinimumZonesRequireTheirClusterVersion(t *testing.T) {
 			source.define(core.Definition{Name: name, Policy: policy})
 		}
 		f := source.backup(Choice{})
-		c.broker.SetVersion(core.ZonesVersion - 1)
-		authtest.Error(t, "old cluster", authtest.ErrorOf(c.tryRestore(f, Wish{Force: true})), "minimum zones of kafka topic jobs")
-		c.broker.SetVersion(core.ZonesVersion)
 		expectNotes(t, c.restore(f, Wish{Force: true}), "kafka topic jobs requires 2 zones")
 		source.put(core.Change{Stream: jobs, Alter: &core.Alteration{Policy: new(core.InSync(5, 5, core.FlushEach))}})
 		expectNotes(t, c.restore(source.backup(Choice{}), Wish{Force: true}), "kafka topic jobs requires 5 in-sync replicas")
@@ -362,11 +357,10 @@ func TestWritesToAStagedStreamAreRetriedWhileThatCanHelp(t *testing.T) {
 
 func TestQueueStateIsRestoredForTheMessagesInTheBackup(t *testing.T) {
 	type row struct {
-		version int
-		next    core.Offset
-		ttl     int64
-		rules   []core.TTLRule
-		want    []core.QueueState
+		next  core.Offset
+		ttl   int64
+		rules []core.TTLRule
+		want  []core.QueueState
 	}
 	span := func(from, to core.Offset) core.OffsetRange { return core.OffsetRange{From: from, To: to} }
 	const why = int32(core.ForwardOverLength)
@@ -381,15 +375,13 @@ func TestQueueStateIsRestoredForTheMessagesInTheBackup(t *testing.T) {
 	}
 	changed := []core.TTLRule{{Ms: -1}, {From: 1, Ms: 0}}
 	inVirtualTime(t, map[string]row{
-		"old cluster": {core.ForwardProgressVersion - 1, 3, 5, nil, nil},
-		"no messages": {core.ForwardProgressVersion, 0, 5, nil, nil},
-		"no TTL":      {core.ForwardProgressVersion, 3, -1, nil, withTTLs()},
-		"last TTL":    {core.ForwardProgressVersion, 3, 5, nil, withTTLs(core.TTLRule{Ms: 5})},
-		"endless TTL": {core.ForwardProgressVersion, 3, math.MaxInt64, nil, withTTLs(core.TTLRule{Ms: 1<<40 - 2})},
-		"changed TTL": {core.ForwardProgressVersion, 3, 5, changed, withTTLs(changed...)},
+		"no messages": {0, 5, nil, nil},
+		"no TTL":      {3, -1, nil, withTTLs()},
+		"last TTL":    {3, 5, nil, withTTLs(core.TTLRule{Ms: 5})},
+		"endless TTL": {3, math.MaxInt64, nil, withTTLs(core.TTLRule{Ms: 1<<40 - 2})},
+		"changed TTL": {3, 5, changed, withTTLs(changed...)},
 	}, func(t *testing.T, row row) {
 		c, queue := newCluster(t), queueSettings()
-		c.broker.SetVersion(row.version)
 		queue.TTLMs = row.ttl
 		held, blocks := archive.Held{Start: 1, Next: row.next, TTLRules: row.rules}, []block{{archive.KindDeadLetters, dead.Fields}}
 		if row.next > 0 {

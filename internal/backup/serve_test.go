@@ -105,9 +105,8 @@ func TestBackupAndRestoreRequestsApplyTheirParameters(t *testing.T) {
 }
 
 func TestBackupIsRefusedAtOnceIfANodeCannotTakePart(t *testing.T) {
-	inVirtualTime(t, map[string]int{"old release": 1, "wrong signature": 2}, func(t *testing.T, version int) {
+	synctest.Test(t, func(t *testing.T) {
 		c, w, began := newCluster(t), httptest.NewRecorder(), time.Now()
-		c.editNodes(func(n *core.NodeInfo) { n.Newest = version })
 		c.before = func(what call) error {
 			if r, ok := what.arg.(*http.Request); ok {
 				clear(r.Header)
@@ -115,7 +114,7 @@ func TestBackupIsRefusedAtOnceIfANodeCannotTakePart(t *testing.T) {
 			return nil
 		}
 		c.s.create(w, httptest.NewRequest(http.MethodGet, Path, nil))
-		expectResponse(t, "backup", w, http.StatusBadRequest, []string{1: "node 2 runs a release that does not", "clocks"}[version])
+		expectResponse(t, "backup", w, http.StatusBadRequest, "clocks")
 		expect(t, "duration", time.Since(began), "0s")
 	})
 }

@@ -44,12 +44,7 @@ func (s *Server) keepOnAll(ctx context.Context) error {
 // keepError explains why a node did not accept the request to keep settled messages.
 func keepError(n core.NodeInfo, err error) error {
 	const op = "back up"
-	status := 0
-	if e, ok := errors.AsType[*auth.StatusError](err); ok {
-		status = e.Code
-	}
-	switch {
-	case status == http.StatusUnauthorized:
+	if e, ok := errors.AsType[*auth.StatusError](err); ok && e.Code == http.StatusUnauthorized {
 		return invalid(op, "node %d rejected this node's signed request; check that their clocks differ by less than a minute", n.Node)
 	}
 	return core.Fail(op, core.Unavailable, "node %d did not respond: %v", n.Node, err)

@@ -14,10 +14,10 @@ import (
 func TestKeepErrorDependsOnStatusAndNotOnText(t *testing.T) {
 	for want, err := range map[string]error{
 		"check that their clocks":  fmt.Errorf("keep: %w", &auth.StatusError{Node: 2, Code: http.StatusUnauthorized}),
-		"upgrade that node first":  &auth.StatusError{Node: 2, Code: http.StatusNotFound},
+		"did not respond":          &auth.StatusError{Node: 2, Code: http.StatusNotFound},
 		"did not respond: a proxy": errors.New("a proxy answered 404"),
 	} {
-		if got := keepError(core.NodeInfo{Newest: core.ClusterVersion}, err); !strings.Contains(got.Error(), want) {
+		if got := keepError(core.NodeInfo{}, err); !strings.Contains(got.Error(), want) {
 			t.Errorf("%v: got %v, want %q", err, got, want)
 		}
 	}

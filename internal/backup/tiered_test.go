@@ -21,19 +21,16 @@ func TestBucketOutageDelaysOrFailsABackup(t *testing.T) {
 	type row struct {
 		outage, took     time.Duration
 		localOnly        bool
-		version          int
 		contents, reason string
 	}
 	inVirtualTime(t, map[string]row{
 		"short outage":        {outage: 30 * time.Second, took: 30 * time.Second, contents: "5 0 0 0"},
 		"long outage":         {outage: time.Hour, took: 30 * time.Second, reason: "failed to read kafka topic jobs from offset 0"},
-		"only local messages": {outage: time.Hour, localOnly: true, version: core.TierVersion, took: retryEvery, contents: "2 3 3 2"},
-		"local, no outage":    {localOnly: true, version: core.TierVersion, took: retryEvery, contents: "2 3 3 2"},
-		"old cluster":         {localOnly: true, version: core.TierVersion - 1, contents: "5 0 0 0"},
+		"only local messages": {outage: time.Hour, localOnly: true, took: retryEvery, contents: "2 3 3 2"},
+		"local, no outage":    {localOnly: true, took: retryEvery, contents: "2 3 3 2"},
 	}, func(t *testing.T, row row) {
 		const localStart = 3
 		c, began, finds := newCluster(t), time.Now(), 0
-		c.broker.SetVersion(row.version)
 		c.topic(jobs, "a", "b", "c", "d", "e")
 		c.before = func(what call) error {
 			if r, ok := what.arg.(core.Read); ok && r.Parts[0].From < localStart && time.Since(began) < row.outage {
@@ -97,11 +94,6 @@ func TestRestoreOfTieredTopicDependsOnTheCluster(t *testing.T) {
 		keep := core.Keep{MsMax: 1000, Tier: core.Tiering{Upload: true, LocalMs: 1}}
 		source.define(core.Definition{Name: jobs, Keep: keep})
 		f := source.backup(Choice{})
-		c.broker.SetVersion(core.TierVersion - 1)
-		_, err := c.tryRestore(f, Wish{})
-		authtest.Error(t, "old cluster", err, "kafka topic jobs")
-		authtest.Error(t, "old cluster", err, "requires cluster version 11")
-		c.broker.SetVersion(core.TierVersion)
 		expectNotes(t, c.restore(f, Wish{}), "kafka topic jobs uses tiered storage, but this node has no bucket")
 		expect(t, "settings", c.Streams().Lookup(jobs).Keep, keep)
 	})

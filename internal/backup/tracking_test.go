@@ -86,24 +86,22 @@ func TestIncompleteStreamIsRestoredWithoutIDsOfMissingMessages(t *testing.T) {
 
 func TestBackupReportsStoredOffsetsThatItCannotRead(t *testing.T) {
 	type row struct {
-		version, times int
-		err            error
-		down           core.NodeID // from the first attempt on
-		lacks          string
-		attempts       int
+		times    int
+		err      error
+		down     core.NodeID // from the first attempt on
+		lacks    string
+		attempts int
 	}
 	const failed = "failed to read the stored offsets and publishing IDs: "
 	inVirtualTime(t, map[string]row{
-		"old cluster":    {version: core.TrackingVersion - 1},
-		"new leader":     {core.TrackingVersion, 5, errRefused, 2, "", 6},
-		"leader refuses": {core.TrackingVersion, -1, errRefused, 0, failed + errRefused.Error(), 152},
-		"leader is down": {core.TrackingVersion, -1, errRefused, 2, "the stream's leader is down", 151},
-		"invalid":        {core.TrackingVersion, -1, errRejected, 0, failed + errRejected.Error(), 1},
-		"deleted":        {core.TrackingVersion, -1, &core.Error{Kind: core.NotExist}, 0, "", 1},
+		"new leader":     {5, errRefused, 2, "", 6},
+		"leader refuses": {-1, errRefused, 0, failed + errRefused.Error(), 152},
+		"leader is down": {-1, errRefused, 2, "the stream's leader is down", 151},
+		"invalid":        {-1, errRejected, 0, failed + errRejected.Error(), 1},
+		"deleted":        {-1, &core.Error{Kind: core.NotExist}, 0, "", 1},
 	}, func(t *testing.T, row row) {
 		c := newCluster(t)
 		c.editNodes(func(n *core.NodeInfo) { n.Witness = !n.Self })
-		c.broker.SetVersion(row.version)
 		c.define(core.Definition{Name: jobs, Policy: core.Mirror(2, core.FlushEach), At: []core.NodeID{2, 1}})
 		c.before = func(what call) error {
 			if what.verb == "sync" {

@@ -139,24 +139,20 @@ func TestUpdateReturnsAFailureThatWouldRepeat(t *testing.T) {
 	}
 }
 
-func TestUpdateOmitsTheConditionsThatAnOlderClusterLacks(t *testing.T) {
-	for version, want := range map[int]int{core.LinksVersion - 1: 0, core.ConditionsVersion - 1: 1, core.ConditionsVersion: 3} {
-		b := newBroker(t)
-		b.SetVersion(version)
-		var proposed []core.Change
-		cluster := front.Observe(b.Cluster(), func(changes []core.Change) func(error) {
-			proposed = changes
-			return func(error) {}
-		})
-		err := front.AwaitUpdate(t.Context(), cluster, func(tx *front.Tx) error {
-			tx.Get("a/1")
-			tx.List("a/")
-			tx.Stream("s")
-			tx.Put("result", []byte("x"))
-			return nil
-		})
-		if err != nil || len(proposed) != 1+want || proposed[0].Expect != core.NoRevision {
-			t.Errorf("version %d: proposed %+v with the error %v, want a conditional change and %d conditions", version, proposed, err, want)
-		}
+func TestUpdateProposesAConditionForEachRead(t *testing.T) {
+	var proposed []core.Change
+	cluster := front.Observe(newBroker(t).Cluster(), func(changes []core.Change) func(error) {
+		proposed = changes
+		return func(error) {}
+	})
+	err := front.AwaitUpdate(t.Context(), cluster, func(tx *front.Tx) error {
+		tx.Get("a/1")
+		tx.List("a/")
+		tx.Stream("s")
+		tx.Put("result", []byte("x"))
+		return nil
+	})
+	if err != nil || len(proposed) != 4 || proposed[0].Expect != core.NoRevision {
+		t.Errorf("proposed %+v with the error %v, want a conditional change and 3 conditions", proposed, err)
 	}
 }

@@ -87,7 +87,7 @@ func TestBacklogFillsALongLink(t *testing.T) {
 				poll.Streams = append(poll.Streams, sourceStream{id, d})
 				poll.Progress = append(poll.Progress, core.Progress{Stream: id, Leads: true, Committed: endlessLog})
 			}
-			response := &controlResponse{State: State{Phase: Primary, Term: 1, Sequence: 1}, Poll: poll}
+			response := &controlResponse{State: State{Phase: Primary, Term: 1, Sequence: 1}, Poll: poll, Version: core.ClusterVersion}
 			standby := newFakeCluster(Standby, wire.Append(nil, response.fields), nil)
 			standby.worker.peer, standby.worker.fetchBytesMax = p, max(c.standby, FetchBytes)
 			p.fakeCluster = standby

@@ -10,7 +10,7 @@ import (
 const (
 	FetchBytes = 4 << 20
 	// LargeFetchBytes is the limit for streams with a backlog. A stream has one fetch in flight, because the next one
-	// starts at its result, so the link is idle for one round trip per fetch. Releases before 0.5.0 return FetchBytes.
+	// starts at its result, so the link is idle for one round trip per fetch.
 	LargeFetchBytes = 12 << 20
 )
 

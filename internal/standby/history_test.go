@@ -116,23 +116,19 @@ func (c *rejoinCluster) markResponse(r pollResponse, stored *mark, full bool) (m
 func TestPrimaryWritesAMarkBeforeItReportsAnythingNew(t *testing.T) {
 	epoch := func(e core.Epoch) pollResponse { return pollResponse{Progress: []core.Progress{{Stream: 7, Epoch: e}}} }
 	for name, tt := range map[string]struct {
-		response         pollResponse
-		full, old, marks bool
+		response    pollResponse
+		full, marks bool
 	}{
-		"nothing":             {},
-		"known epoch":         {response: epoch(3)},
-		"new epoch":           {response: epoch(4), marks: true},
-		"full listing":        {full: true, marks: true},
-		"stream":              {response: pollResponse{Streams: make([]sourceStream, 1)}, marks: true},
-		"removal":             {response: pollResponse{Removed: []core.StreamID{8}}, marks: true},
-		"document":            {response: pollResponse{Documents: make([]core.Document, 1)}, marks: true},
-		"old cluster version": {full: true, old: true},
+		"nothing":      {},
+		"known epoch":  {response: epoch(3)},
+		"new epoch":    {response: epoch(4), marks: true},
+		"full listing": {full: true, marks: true},
+		"stream":       {response: pollResponse{Streams: make([]sourceStream, 1)}, marks: true},
+		"removal":      {response: pollResponse{Removed: []core.StreamID{8}}, marks: true},
+		"document":     {response: pollResponse{Documents: make([]core.Document, 1)}, marks: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newRejoinCluster(t, State{Phase: Primary})
-			if c.version = historyVersion; tt.old {
-				c.version--
-			}
 			r, err := c.markResponse(tt.response, nil, tt.full)
 			c.expectError(err, "")
 			c.expect("wrote a mark", ownHistory(c) != nil, tt.marks)

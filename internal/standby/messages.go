@@ -62,7 +62,7 @@ type pollRequest struct {
 	Cursor   uint64
 	CopiedAt core.Stamp  // the standby has everything that was committed before this time on the primary's clock
 	Behind   []streamEnd // the streams that have not reached their last reported end
-	Version  int         // the standby's cluster version; a standby of version 7 sends none
+	Version  int         // the standby's cluster version
 	Mark     *mark       // that the primary's history must contain
 	Failed   []StreamLag // the definitions that the standby cannot write
 }

@@ -30,7 +30,7 @@ func samplePoll() *controlResponse {
 			TTLRules: []core.TTLRule{{From: 1, Ms: -1}, {From: 4, Ms: 1000}},
 			Progress: []core.ForwardProgress{{OffsetRange: span(4, 4), Progress: []byte("p")}},
 			GivenUp:  []core.CountedRange{{OffsetRange: span(4, 4), Count: 1}}}}
-	return &controlResponse{State: State{Phase: Primary, Term: 1, Sequence: 2}, Poll: &pollResponse{Session: 1 << 60, Cursor: 2,
+	return &controlResponse{Version: core.ClusterVersion, State: State{Phase: Primary, Term: 1, Sequence: 2}, Poll: &pollResponse{Session: 1 << 60, Cursor: 2,
 		At: 3, Size: clusterSize{3, 2}, Streams: []sourceStream{{5, definition}}, Removed: []core.StreamID{4},
 		Documents: []core.Document{{Key: "a", Value: []byte("v"), Revision: 3}, {Key: "empty", Value: []byte{}, Revision: 4}, {Key: "deleted"}},
 		Progress:  []core.Progress{progress}, Positions: []byte("p"), Final: 4, Refusal: "no"}}

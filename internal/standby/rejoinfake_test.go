@@ -319,7 +319,7 @@ func (c *rejoinCluster) Control(_ []byte, done func([]byte, error)) {
 	for _, l := range c.peerLogs {
 		r.Streams, r.Progress = append(r.Streams, sourceStream{l.Stream, l.def.Definition}), append(r.Progress, l.Progress)
 	}
-	c.operate("control", func(err error) { done(encode(&controlResponse{State: c.peerState, Poll: &r}), err) })
+	c.operate("control", func(err error) { done(encode(&controlResponse{State: c.peerState, Poll: &r, Version: c.version}), err) })
 }
 
 func (c *rejoinCluster) Fetch(b []byte, done func([]byte, func(), error)) {

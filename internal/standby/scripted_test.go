@@ -330,7 +330,7 @@ func (c *scriptedCluster) lastRequest() controlRequest { return c.requests[len(c
 // respond answers the worker's last request.
 func (c *scriptedCluster) respond(r controlResponse) {
 	reply := c.reply
-	c.reply = nil
+	c.reply, r.Version = nil, cmp.Or(r.Version, core.ClusterVersion)
 	reply(encode(&r), nil)
 	c.run(0)
 }

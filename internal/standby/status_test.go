@@ -2,6 +2,7 @@ package standby
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"trine/internal/core"
@@ -94,7 +95,7 @@ func TestPromotionListsTheDataStreamsFromBeforeIt(t *testing.T) {
 func TestStandbyReportsAPrimaryThatCouldNotFollowIt(t *testing.T) {
 	response, _ := newScriptedCluster(t, State{Phase: Primary}).serve(controlRequest{State: State{Phase: Standby, Term: 1, Sequence: 1}})
 	expectEqual(t, "version in a response", response.Version, core.ClusterVersion)
-	for version, want := range map[int]bool{0: true, core.ClusterVersion - 1: true, core.ClusterVersion: false} {
+	for version, want := range map[int]bool{core.ClusterVersion - 1: true, core.ClusterVersion: false} {
 		c := newScriptedCluster(t, State{Phase: Standby})
 		expectEqual(t, "older before any contact", c.status().OlderPrimary, false)
 		response.Version = version
@@ -113,4 +114,19 @@ func TestPrimaryRecordsThatItsStandbyIsOlder(t *testing.T) {
 	}
 	expectEqual(t, "recorded for an older standby", recordedFor(core.ClusterVersion-1), true)
 	expectEqual(t, "recorded after its raise", recordedFor(core.ClusterVersion), false)
+}
+
+func TestStandbyRefusesAPrimaryBelowTheOldestVersion(t *testing.T) {
+	const reason = "the primary is below cluster version 18; upgrade its nodes to release 0.13.0 or later"
+	// A primary before 0.11.0 reports no version.
+	for version, refused := range map[int]bool{0: true, core.OldestVersion - 1: true, core.OldestVersion: false} {
+		c := newScriptedCluster(t, State{Phase: Standby})
+		c.reply(encode(&controlResponse{State: State{Phase: Primary, Term: 1, Sequence: 1}, Poll: &pollResponse{Session: 1}, Version: version}), nil)
+		s := c.status()
+		if follows := s.Backlog == 0; follows == refused || (s.Error != nil) != refused {
+			t.Errorf("version %d: got %+v, want refused = %v", version, s, refused)
+		} else if refused && !strings.Contains(s.Error.Error(), reason) {
+			t.Errorf("version %d: got the error %q, want %q", version, s.Error, reason)
+		}
+	}
 }

@@ -14,7 +14,6 @@ const (
 	contactLost   = 3 * core.Second // after which the link counts as disconnected
 
 	sequenceMax = 1 << 60 // keeps a malformed message from overflowing State.Sequence
-
 )
 
 // Config configures a Worker.

@@ -242,9 +242,9 @@ func TestStandbyFollowsOnlyAPrimaryOfItsTerm(t *testing.T) {
 		err      error
 		follows  bool
 	}{
-		"same term":    {encode(&controlResponse{State: State{Term: 2}, Poll: &pollResponse{Session: 1}}), nil, true},
-		"earlier term": {encode(&controlResponse{State: State{Term: 1}, Poll: &pollResponse{Session: 1}}), nil, false},
-		"not primary":  {encode(&controlResponse{State: State{Term: 2}}), nil, false},
+		"same term":    {encode(&controlResponse{Version: core.OldestVersion, State: State{Term: 2}, Poll: &pollResponse{Session: 1}}), nil, true},
+		"earlier term": {encode(&controlResponse{Version: core.OldestVersion, State: State{Term: 1}, Poll: &pollResponse{Session: 1}}), nil, false},
+		"not primary":  {encode(&controlResponse{Version: core.OldestVersion, State: State{Term: 2}}), nil, false},
 		"malformed":    {[]byte{0xff}, nil, false},
 		"unreachable":  {nil, errTransient, false},
 	} {

@@ -21,7 +21,7 @@ func classicTarget(replicas int) Target {
 // classicQueue returns a queue that was created with a default, and for which an operator may have chosen a policy.
 func classicQueue(replicas int, chosen core.Policy) *core.Stream {
 	t := classicTarget(replicas)
-	s := &core.Stream{Definition: core.Definition{Policy: t.Policy, Labels: t.Mode.Labels(raised, nil)}}
+	s := &core.Stream{Definition: core.Definition{Policy: t.Policy, Labels: t.Mode.Labels(nil)}}
 	if chosen != (core.Policy{}) {
 		s.Policy, s.Labels = chosen, t.Choose(s.Labels)
 	}
@@ -53,15 +53,15 @@ func TestDefaultChangesOnlyStreamsThatFollowIt(t *testing.T) {
 				want = c.here
 			}
 			move(s)
-			converge(t, raised, s, classicTarget(c.to))
+			converge(t, clusterA, s, classicTarget(c.to))
 			if s.Policy != want {
 				t.Errorf("%s, default %d to %d, chosen %+v: got %+v, want %+v", name, c.from, c.to, c.chosen, s.Policy, want)
 			}
 			if c.chosen == none && !HasConfiguredPolicy(s) {
 				t.Errorf("%s, default %d to %d: the labels %s claim an operator's choice", name, c.from, c.to, s.Labels)
 			}
-			converge(t, raised, s, classicTarget(3))
-			converge(t, raised, s, classicTarget(1))
+			converge(t, clusterA, s, classicTarget(3))
+			converge(t, clusterA, s, classicTarget(1))
 			if c.chosen != none && s.Policy != c.chosen || c.chosen == none && s.Policy != single {
 				t.Errorf("%s, chosen %+v: after two more changes of the default, the policy is %+v", name, c.chosen, s.Policy)
 			}
@@ -71,18 +71,18 @@ func TestDefaultChangesOnlyStreamsThatFollowIt(t *testing.T) {
 
 func TestChoiceEndsWithAPolicyOrOnRequest(t *testing.T) {
 	s := classicQueue(3, single)
-	converge(t, raised, s, Target{Mode: ModeOf(mirror(2)), Policy: mirror(2)})
+	converge(t, clusterA, s, Target{Mode: ModeOf(mirror(2)), Policy: mirror(2)})
 	if s.Policy != mirror(2) {
 		t.Errorf("a policy has left %+v", s.Policy)
 	}
-	converge(t, raised, s, classicTarget(3))
+	converge(t, clusterA, s, classicTarget(3))
 	if s.Policy != majority {
 		t.Errorf("the removal of the policy has left %+v", s.Policy)
 	}
 
 	s = classicQueue(3, single)
 	s.Labels = Follow(s, s.Labels)
-	converge(t, raised, s, classicTarget(3))
+	converge(t, clusterA, s, classicTarget(3))
 	if s.Policy != majority {
 		t.Errorf("a stream that follows the default again has %+v", s.Policy)
 	}
@@ -93,7 +93,7 @@ func TestUpgradeChangesNoReplicas(t *testing.T) {
 		for _, policy := range []core.Policy{single, mirror(2), majority} {
 			s := classicQueue(replicas, core.Policy{})
 			s.Policy = policy // by an operator or a restore, which release 0.12.0 did not record
-			converge(t, raised, s, classicTarget(replicas))
+			converge(t, clusterA, s, classicTarget(replicas))
 			if s.Policy != policy {
 				t.Errorf("default %d: %+v became %+v", replicas, policy, s.Policy)
 			}

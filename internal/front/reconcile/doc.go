@@ -9,6 +9,6 @@
 // Replication can also be changed on purpose, by an operator or a move. A stream's labels therefore record the
 // replication that was last configured, and the stream is changed only if the target differs from that record.
 // target.go has these rules, choice.go records an operator's choice, and gradual.go orders the steps of a change.
-// flush.go applies the default flush policy, verification.go decides whether a record can be trusted, and
+// flush.go applies the default flush policy, legacy.go decides whether a record can be trusted, and
 // reconciler.go has the scheduling.
 package reconcile

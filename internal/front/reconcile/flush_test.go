@@ -10,8 +10,8 @@ func TestDefaultFlushChangesNothingElse(t *testing.T) {
 	lazy, flushed := core.InSync(3, 2, core.FlushLazy), core.InSync(3, 2, core.FlushEach)
 	before := Target{Mode: ModeOf(lazy), Policy: lazy}
 	after := Target{Mode: ModeOf(flushed), Policy: flushed, FlushesByDefault: true}
-	oldLabels, newLabels := before.Mode.Labels(raised, nil), after.Mode.Labels(raised, nil)
-	restoredPair := Restored(&core.Definition{Policy: core.Mirror(2, core.FlushLazy), Labels: ModeOf(core.Mirror(2, core.FlushLazy)).Labels(raised, nil)})
+	oldLabels, newLabels := before.Mode.Labels(nil), after.Mode.Labels(nil)
+	restoredPair := Restored(&core.Definition{Policy: core.Mirror(2, core.FlushLazy), Labels: ModeOf(core.Mirror(2, core.FlushLazy)).Labels(nil)})
 	for name, c := range map[string]struct {
 		labels       []byte
 		policy, want core.Policy
@@ -28,7 +28,7 @@ func TestDefaultFlushChangesNothingElse(t *testing.T) {
 		for corrections := 0; ; corrections++ {
 			a := after.defaultFlush(s)
 			if a == nil {
-				a = after.alteration(raised, s)
+				a = after.alteration(clusterA, s)
 			}
 			if a == nil {
 				break

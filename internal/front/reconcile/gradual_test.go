@@ -14,15 +14,15 @@ func TestGradualChangeWaitsForTheNewReplicas(t *testing.T) {
 	} {
 		for _, alive := range []int{2, 3} {
 			nodes := []core.NodeInfo{{Alive: true}, {Alive: true}, {Alive: alive == 3}, {Alive: true, Witness: true}}
-			s := &core.Stream{Definition: core.Definition{Policy: c.from, Labels: ModeOf(c.from).Labels(raised, nil)}}
+			s := &core.Stream{Definition: core.Definition{Policy: c.from, Labels: ModeOf(c.from).Labels(nil)}}
 			step := func(inSync int, want core.Policy) {
 				s.Members = make([]core.Member, 3)
 				for i := range inSync {
 					s.Members[i].InSync = true
 				}
 				target := Target{Mode: ModeOf(c.to), Policy: c.to}
-				target.useInterimMode(raised, s, func() []core.NodeInfo { return nodes })
-				converge(t, raised, s, target)
+				target.useInterimMode(clusterA, s, func() []core.NodeInfo { return nodes })
+				converge(t, clusterA, s, target)
 				if s.Policy != want || InInterimMode(s) != (want == c.interim) {
 					t.Errorf("%s, %d of %d replicas in sync: got %+v with labels %s, want %+v", name, inSync, alive, s.Policy, s.Labels, want)
 				}
@@ -47,12 +47,12 @@ func TestConversionToRaftWaitsForAThirdVoter(t *testing.T) {
 		"two nodes, on request":    {[]core.NodeInfo{up, up}, false, true},
 		"two nodes with a witness": {[]core.NodeInfo{up, up, {Alive: true, Witness: true}}, true, true},
 	} {
-		s := &core.Stream{Definition: core.Definition{Policy: mirror(2), Labels: ModeOf(mirror(2)).Labels(raised, nil)},
+		s := &core.Stream{Definition: core.Definition{Policy: mirror(2), Labels: ModeOf(mirror(2)).Labels(nil)},
 			Members: []core.Member{{InSync: true}, {InSync: true}}}
 		goal := Target{Mode: ModeOf(core.Majority(3)), Policy: core.Majority(3), Gradual: c.byDefault}
 		step := goal
-		step.useInterimMode(raised, s, func() []core.NodeInfo { return c.nodes })
-		converge(t, raised, s, step)
+		step.useInterimMode(clusterA, s, func() []core.NodeInfo { return c.nodes })
+		converge(t, clusterA, s, step)
 		if s.Policy.Raft() != c.toRaft || goal.Pending(s, c.nodes) {
 			t.Errorf("%s: the policy is %+v, and another step is pending: %t", name, s.Policy, goal.Pending(s, c.nodes))
 		}

@@ -73,7 +73,7 @@ func run(t *testing.T, streams int, body func(*fixture)) {
 }
 
 func definition(i int) core.Change {
-	return core.Change{Define: &core.Definition{Name: fmt.Sprint("s", i), Policy: mirror(2), Labels: ModeOf(mirror(2)).Labels(raised, nil)}}
+	return core.Change{Define: &core.Definition{Name: fmt.Sprint("s", i), Policy: mirror(2), Labels: ModeOf(mirror(2)).Labels(nil)}}
 }
 
 func setting(key string, value int) core.Change {
@@ -212,12 +212,11 @@ func TestNodeTakesOverFromAnEarlierOne(t *testing.T) {
 		"failed":           func(n *core.NodeInfo) { n.Alive = false },
 		"stopping":         func(n *core.NodeInfo) { n.Leaving = true },
 		"witness":          func(n *core.NodeInfo) { n.Witness = true },
-		"older release":    func(n *core.NodeInfo) { n.Newest-- },
 		"without protocol": func(n *core.NodeInfo) { n.Rack = "none" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, 3, func(f *fixture) {
-				nodes, earlier := f.Cluster().Nodes(), core.NodeInfo{Alive: true, Newest: firstVersion}
+				nodes, earlier := f.Cluster().Nodes(), core.NodeInfo{Alive: true}
 				f.node.SetNodes(append(nodes, earlier))
 				f.start()
 				f.put(setting("retention", 5))

@@ -43,7 +43,7 @@ func TestStreamOfAnEarlierReleaseGetsOnlyASaferMode(t *testing.T) {
 		{mirror(2), mirror(2).WithMinZones(2), false},
 	} {
 		s := &core.Stream{Definition: core.Definition{Policy: tt.actual}, Members: make([]core.Member, 2)}
-		converge(t, raised, s, Target{Mode: ModeOf(tt.configured), Policy: tt.configured})
+		converge(t, clusterA, s, Target{Mode: ModeOf(tt.configured), Policy: tt.configured})
 		if applied := s.Policy == tt.configured; applied != tt.applied {
 			t.Errorf("%+v replaces %+v: %t, want %t", tt.configured, tt.actual, applied, tt.applied)
 		}
@@ -54,9 +54,9 @@ func TestModeWaitsForAChangeInProgress(t *testing.T) {
 	s := &core.Stream{Definition: *definition(0).Define, Changing: true}
 	s.Labels = ModeOf(core.Majority(3)).Applied(s)
 	target := Target{Mode: ModeOf(mirror(2)), Policy: mirror(2)}
-	converge(t, raised, s, target)
+	converge(t, clusterA, s, target)
 	s.Changing, s.Policy = false, core.Majority(3)
-	converge(t, raised, s, target)
+	converge(t, clusterA, s, target)
 	if s.Policy != mirror(2) {
 		t.Errorf("the policy is %+v", s.Policy)
 	}
@@ -77,7 +77,7 @@ func TestRestoredStreamKeepsItsModeAndInheritedRetention(t *testing.T) {
 		{core.Keep{MsMax: 20, Compact: true}, false, core.Keep{MsMax: 100, Compact: true}},
 		{core.Keep{MsMax: 15}, false, core.Keep{MsMax: 15}},
 	} {
-		converge(t, raised, s, Target{Mode: ModeOf(mirror(3)), Policy: mirror(3), Keep: &step.configured, Inherited: true, Disputed: step.disputed})
+		converge(t, clusterA, s, Target{Mode: ModeOf(mirror(3)), Policy: mirror(3), Keep: &step.configured, Inherited: true, Disputed: step.disputed})
 		if s.Keep != step.want || s.Policy != mirror(2) {
 			t.Errorf("step %d: retention %+v and policy %+v, want %+v and two replicas", i, s.Keep, s.Policy, step.want)
 		}

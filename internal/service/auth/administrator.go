@@ -63,7 +63,6 @@ func (g *Gate) removesLast(tx *front.Tx, changes []core.Change, counts func(*acc
 // readStanding makes a transaction fail if a user is changed or blocked.
 func readStanding(tx *front.Tx, user string) {
 	tx.Depend(userPrefix + user)
-	tx.Depend(blockPrefix + user) // for cluster versions without conditions on a prefix
 	tx.List(blockPrefix)
 }
 

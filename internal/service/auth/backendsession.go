@@ -14,7 +14,7 @@ import (
 // password is not stored and cannot be checked again.
 const BackendSessionMax = time.Hour
 
-// backendSessionPrefix satisfies sessionSyntax. Earlier releases read it as a session that has expired.
+// backendSessionPrefix satisfies sessionSyntax.
 const (
 	backendSessionPrefix  = "0."
 	backendSessionPurpose = "backend session"

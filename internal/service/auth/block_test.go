@@ -219,14 +219,6 @@ func TestBlockKeepsAnAdministrator(t *testing.T) {
 	})
 }
 
-func TestBlockRequiresThatEveryNodeEnforcesIt(t *testing.T) {
-	g, b := opened(t, auth.Options{})
-	b.SetVersion(13)
-	if err := g.Block(t.Context(), "ann", auth.Principal{User: "guest"}); err == nil || !strings.Contains(err.Error(), "cluster version 14") {
-		t.Errorf("got %v, want a refusal", err)
-	}
-}
-
 func TestBlockEndsKafkaSessionOfACertificate(t *testing.T) {
 	g, _ := opened(t, auth.Options{})
 	session := sasl.NewSession(g, far, 0, nil)

@@ -50,7 +50,6 @@ func TestBlockMustBeEffective(t *testing.T) {
 		{splitChain("internal", "ldap"), "internal:ann", ""},
 	} {
 		f := newFixture(t, c.chain, auth.Options{})
-		f.meta.ClusterVersion = 14
 		authtest.Error(t, c.chain+" "+c.name, f.Block(t.Context(), c.name, local("root")), c.want)
 	}
 }

@@ -137,7 +137,7 @@ func (n *Nodes) send(ctx context.Context, to core.NodeInfo, method, path string,
 	if err != nil || response.StatusCode != http.StatusUnauthorized || to.ClockOffset == 0 {
 		return response, err
 	}
-	// A node uses its system clock if it runs an earlier release, or has not agreed with this one on a time.
+	// A node uses its system clock if it has not agreed with this one on a time.
 	response.Body.Close()
 	return n.sendAt(ctx, to, to.ClockOffset, method, path, body)
 }

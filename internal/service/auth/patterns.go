@@ -16,8 +16,8 @@ func topicVariables(user, vhost string) *strings.Replacer {
 	return strings.NewReplacer("{username}", regexp.QuoteMeta(user), "{vhost}", regexp.QuoteMeta(vhost))
 }
 
-// Patterns returns the regular expressions in a permission or a topic permission, and nil for other documents.
-func Patterns(key string, value []byte) []string {
+// patternsIn returns the regular expressions in a permission or a topic permission, and nil for other documents.
+func patternsIn(key string, value []byte) []string {
 	path, isTopic := strings.CutPrefix(key, topicPrefix)
 	if !isTopic && !strings.HasPrefix(key, permissionPrefix) {
 		return nil
@@ -36,7 +36,7 @@ func Patterns(key string, value []byte) []string {
 // permissionChange returns the change that stores a document, unless it exceeds the size limit for new patterns.
 func permissionChange(key string, document any) (core.Change, error) {
 	value := encode(document)
-	for _, pattern := range Patterns(key, value) {
+	for _, pattern := range patternsIn(key, value) {
 		if _, err := pcre.Compile(pattern); err != nil {
 			return core.Change{}, &core.Error{Op: "set permission", Name: key, Kind: core.Invalid, Err: err}
 		}

@@ -12,8 +12,7 @@ import (
 	"trine/internal/util/uptime"
 )
 
-// claimStep is how long a node leaves an unclaimed job to each node that ranks higher. Nodes of an earlier release
-// never claim.
+// claimStep is how long a node leaves an unclaimed job to each node that ranks higher.
 const claimStep = 500 * time.Millisecond
 
 func eligible(n core.NodeInfo) bool {

@@ -35,7 +35,6 @@ type testCluster struct {
 	entered chan struct{} // receives when a runner begins the command "block"
 	running atomic.Int32
 	hung    atomic.Bool // runners do not report their status
-	version atomic.Int32
 
 	mu     sync.Mutex
 	nodes  []core.NodeInfo
@@ -56,8 +55,6 @@ type testView struct {
 	self core.Peer
 }
 
-func (v testView) Version() int { return int(v.c.version.Load()) }
-
 func (v testView) Nodes() []core.NodeInfo {
 	v.c.mu.Lock()
 	defer v.c.mu.Unlock()
@@ -76,7 +73,6 @@ func newTestCluster(t *testing.T) *testCluster {
 		managers: map[core.NodeID]*Manager{}, servers: map[core.NodeID]*httptest.Server{},
 		entered: make(chan struct{}, 1), status: Status{Phase: "following", Connected: true}}
 	c.nodes[2].Witness = true
-	c.version.Store(core.LinksVersion)
 	call := func(to core.NodeID) (net.Conn, error) { return net.Dial("tcp", c.servers[to].Listener.Addr().String()) }
 	for _, n := range c.nodes {
 		m := NewManager(Options{Core: testCore{b, testView{b.Cluster(), c, n.Peer}}, Call: call, Events: c.events,
@@ -287,8 +283,6 @@ func TestInvalidLinksAreRefused(t *testing.T) {
 	wantError(t, create("in", Spec{Kind: Kafka}), "address of the source")
 	wantError(t, create("in", Spec{Kind: Kafka, From: []string{"kafka://a:b@source"}}), "credentials")
 	wantError(t, create("in", Spec{Kind: Kafka, From: testSpec.From, Topics: []string{"["}}), "malformed pattern")
-	c.version.Store(core.LinksVersion - 1)
-	wantError(t, create("in", testSpec), "requires cluster version 7")
 }
 
 func TestStatusOfAHungRunnerClaimsNothing(t *testing.T) {

@@ -72,10 +72,7 @@ type principal struct {
 }
 
 func encodePrincipal(p auth.Principal) *principal {
-	encoded := &principal{User: p.User, Addr: p.Addr, Shown: p.Shown, Authn: p.Authn}
-	if p.Identity != nil { // an earlier release ignores the identity, and must not find a local user instead
-		encoded.User, encoded.Identity = "\x00"+p.QualifiedName(), p.Identity
-	}
+	encoded := &principal{User: p.User, Addr: p.Addr, Shown: p.Shown, Identity: p.Identity, Authn: p.Authn}
 	if p.Token != nil {
 		encoded.Token = p.Token.Encode()
 	}

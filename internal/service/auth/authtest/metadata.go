@@ -27,7 +27,6 @@ type Metadata struct {
 	BeforeSync      func()          // for changes by other nodes
 	Puts            [][]core.Change // the arguments of all calls of Put
 	Syncs           int
-	ClusterVersion  int
 	ClockAhead      time.Duration // of the cluster time, compared with the system clock
 
 	t         testing.TB
@@ -41,7 +40,7 @@ type Metadata struct {
 
 // NewMetadata returns the metadata of a new cluster.
 func NewMetadata(t testing.TB) *Metadata {
-	return &Metadata{ClusterVersion: core.ClusterVersion, t: t, documents: map[string]core.Document{}, changes: changelog.New()}
+	return &Metadata{t: t, documents: map[string]core.Document{}, changes: changelog.New()}
 }
 
 // Now implements front.Cluster.
@@ -183,7 +182,7 @@ func (m *Metadata) Watch(prefix string, changed func([]core.Document)) {
 }
 
 // Version implements front.Cluster.
-func (m *Metadata) Version() int { return m.ClusterVersion }
+func (m *Metadata) Version() int { return core.ClusterVersion }
 
 // Nodes implements front.Cluster.
 func (m *Metadata) Nodes() []core.NodeInfo {
