@@ -252,11 +252,14 @@ func (w *world) takeover(t *rapid.T) {
 	w.leader = rapid.IntRange(0, len(w.copies)-1).Draw(t, "leader")
 	w.q().Lead(w.now)
 	w.q().Hold(true)
-	w.holding, w.under = true, min(w.ceiling, w.next)
+	w.holding, w.under = true, 0
 	clear(w.routing)
 	for _, m := range w.msgs {
 		m.holder, m.counts, m.place, m.tracked = nil, m.count, atReady, m.trackedFact
 		w.returns = max(w.returns, m.tracked.Order)
+		if m.inherited = w.reserved[m.offset] && m.fate == 0; m.inherited {
+			w.under = m.offset + 1
+		}
 		switch {
 		case m.fate != 0:
 			m.place = atGone
@@ -340,7 +343,7 @@ func (w *world) forwarded(t *rapid.T) {
 			if rapid.IntRange(0, 3).Draw(t, "refused") == 0 {
 				err = errors.New("refused")
 			}
-			w.q().Forwarded(m.offset, err, core.ClusterVersion)
+			w.q().Forwarded(m.offset, err)
 			delete(w.routing, m.offset)
 			if err == nil || !w.set.ForwardRetry {
 				m.given, m.place = false, atDecided

@@ -110,7 +110,7 @@ func TestForwardToAFencedTargetIsRetried(t *testing.T) {
 		q.Turn(core.Now{Mono: 1 + now*core.Minute}, &out)
 		for _, f := range out.Forwards {
 			forwards++
-			q.Forwarded(f.Offset, &core.Error{Kind: core.NotWritable}, core.ClusterVersion)
+			q.Forwarded(f.Offset, &core.Error{Kind: core.NotWritable})
 		}
 	}
 	if forwards != 2 {

@@ -157,9 +157,12 @@ type longQueue struct {
 func (d *longQueue) drain() (delivered, deadLettered []core.Offset) {
 	for busy := true; busy; d.commit() {
 		d.LimitWork(50)
-		quota := int(d.lead.quota)
+		quota, renewal := int(d.lead.quota), int(d.lead.work) // a renewal of the window counts toward the next turn
+		if renewal > lookaheadBlocksMax*(blockSize/rowsPerWork+1) {
+			d.t.Fatalf("a renewal of the window has done %d units of work", renewal)
+		}
 		out := d.turn()
-		if out.Work > quota+3*blockSize/rowsPerWork {
+		if out.Work > max(quota+3*blockSize/rowsPerWork, renewal) {
 			d.t.Fatalf("a turn has done %d units of work, with a limit of %d", out.Work, quota)
 		}
 		for _, l := range out.Lends {
@@ -167,7 +170,7 @@ func (d *longQueue) drain() (delivered, deadLettered []core.Offset) {
 		}
 		for _, f := range out.Forwards {
 			deadLettered = append(deadLettered, f.Offset)
-			d.Forwarded(f.Offset, nil, core.ClusterVersion)
+			d.Forwarded(f.Offset, nil)
 		}
 		busy = out.Unfinished || out.Propose != nil || len(out.Forwards) > 0
 	}
@@ -257,16 +260,16 @@ func TestLongQueueAgreesWithAModel(t *testing.T) {
 		for range 5 {
 			d.grow(blockSize)
 		}
-		snapshot, want := d.Snapshot(), d.Encode()
+		snapshot, want := d.Snapshot(), d.encodeLists()
 		during := make(chan []byte, 1)
-		go func() { during <- snapshot.Restore(set).Encode() }()
+		go func() { during <- snapshot.Restore(set).encodeLists() }()
 		for range 10 {
 			d.round()
 		}
 		equal(t, "purged messages", d.Purge(), len(d.ready(func(row) int64 { return 0 })))
 		d.drain()
 		audit(t, d.Queue)
-		equal(t, "the snapshot is unchanged", slices.Equal(<-during, want) && slices.Equal(snapshot.Encode(1), want), true)
+		equal(t, "the snapshot is unchanged", slices.Equal(<-during, want) && slices.Equal(snapshot.Restore(set).encodeLists(), want), true)
 		equal(t, "messages that the snapshot keeps", snapshot.Reclaim(d.Next()).Keep, []core.OffsetRange{between(0, 5*blockSize-1)})
 	}
 }
@@ -381,7 +384,7 @@ func benchTakeover(b *testing.B, q *Queue, now core.Now) {
 		}
 	}
 	measure("snapshot", func() { snapshot = q.Snapshot() })
-	measure("encode", func() { data = snapshot.Encode(core.ClusterVersion) })
+	measure("encode", func() { data = snapshot.Encode() })
 	measure("decode", func() { q, _ = Decode(data, q.set) })
 	measure("lead", func() { q.Lead(now) })
 	q.Attach(consumerOn(1), 1, &core.Attach{Messages: 100}, nil)

@@ -21,11 +21,12 @@ import (
 
 // encodeBlocks returns a checkpoint of version 4, or 5 if messages are reserved. All blocks must be packed.
 func (s *state) encodeBlocks() []byte {
-	version := byte(stateVersionBlocks)
+	b := make([]byte, 0, 64+s.table.packedBytes+12*(s.live.segments()+segmentsOf(s.given)+len(s.spans.list)))
+	b = binary.AppendUvarint(binary.AppendUvarint(append(b, stateVersionBlocks), uint64(s.next)), uint64(s.ceiling))
 	if !s.reserved.empty() {
-		version = stateVersionReserved
+		b[0] = stateVersionReserved
+		b = appendWords(b, &s.reserved)
 	}
-	b := s.appendHeader(make([]byte, 0, 64+s.table.packedBytes+12*(s.live.segments()+segmentsOf(s.given)+len(s.spans.list))), version)
 	var delayed ranges
 	if s.delayed != nil {
 		delayed = s.delayed.ranges
@@ -40,7 +41,7 @@ func (s *state) encodeBlocks() []byte {
 	for _, k := range s.table.blocks {
 		b = k.packed.encode(binary.AppendUvarint(b, uint64(k.bytes)))
 	}
-	return s.appendTrailer(s.appendReturns(b, nil), stateVersionBlocks)
+	return s.appendTrailer(s.appendReturns(b))
 }
 
 func appendWords(b []byte, s *ranges) []byte {

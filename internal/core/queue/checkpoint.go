@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"maps"
@@ -9,7 +10,7 @@ import (
 	"trine/internal/core"
 )
 
-// The first byte of a checkpoint. listformat.go describes versions 1 to 3, and blockformat.go versions 4 and 5.
+// The first byte of a checkpoint. legacy.go describes versions 1 to 3, and blockformat.go versions 4 and 5.
 const (
 	stateVersion         = 1
 	stateVersionTracked  = 2
@@ -21,9 +22,27 @@ const (
 // messagesMax is the number of messages above which a range is considered corrupt, instead of allocating its blocks.
 const messagesMax = 1 << 36
 
-// Encode returns a checkpoint for any cluster version. Replicas that have applied the same entries return the same bytes,
-// unless one has only estimates for some sizes. It visits each message; see Snapshot for large queues.
-func (q *Queue) Encode() []byte { return q.state.encodeLists() }
+// Fingerprint returns a hash of the facts. Unlike a checkpoint, it does not depend on their layout in memory: it is equal
+// on replicas that have applied the same entries, unless one has only estimates for some sizes. It visits each message.
+func (q *Queue) Fingerprint() []byte {
+	s := &q.state
+	b := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(s.next)), uint64(s.ceiling))
+	b = s.appendGiven(appendSet(appendSet(b, &s.reserved), &s.live), appendSet)
+	for o, ok := s.live.next(0); ok; o, ok = s.live.next(o + 1) {
+		arrival, _ := s.spans.find(o)
+		b = binary.AppendVarint(b, int64(arrival.stamp))
+		for _, f := range []field{expiresField, notBeforeField, sizeField, priorityField} {
+			b = binary.AppendVarint(b, s.table.get(f, o))
+		}
+	}
+	estimated, guessedBelow := s.liveEstimates()
+	b = binary.AppendUvarint(appendSpans(b, estimated), uint64(guessedBelow))
+	sum := sha256.Sum256(s.appendTrailer(s.appendReturns(b)))
+	return sum[:]
+}
+
+// appendSet writes a set for Fingerprint.
+func appendSet(b []byte, set *ranges) []byte { return fmt.Append(b, set.all()) }
 
 // Decode returns a follower with the facts of a checkpoint. It does not retain b.
 func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
@@ -50,21 +69,13 @@ func Decode(b []byte, set core.QueueSettings) (*Queue, error) {
 	return q, nil
 }
 
-func (s *state) appendHeader(b []byte, version byte) []byte {
-	b = binary.AppendUvarint(append(b, version), uint64(s.next))
-	if version < stateVersionReserved {
-		return binary.AppendUvarint(b, uint64(s.reservedBelow()))
-	}
-	return appendWords(binary.AppendUvarint(b, uint64(s.ceiling)), &s.reserved)
-}
-
 // appendTrailer writes the end of a checkpoint:
 //
 //	uvarint n { varint session | uvarint seq } ...    and notes: see notes.go
 //	uvarint n { uvarint gone } ...                    by fate, from 1
 //	uvarint length | the result of appendProgress     from version 3 on
 //	the result of appendTracked                       from version 2 on
-func (s *state) appendTrailer(b []byte, version byte) []byte {
+func (s *state) appendTrailer(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(s.sessions)))
 	for _, k := range slices.Sorted(maps.Keys(s.sessions)) {
 		b = binary.AppendVarint(b, int64(k))
@@ -74,10 +85,8 @@ func (s *state) appendTrailer(b []byte, version byte) []byte {
 	for i := 1; i < int(fates); i++ {
 		b = binary.AppendUvarint(b, uint64(s.gone[i]))
 	}
-	if version >= stateVersionProgress {
-		progress := appendProgress(nil, s.progress.list())
-		b = append(binary.AppendUvarint(b, uint64(len(progress))), progress...)
-	}
+	progress := appendProgress(nil, s.progress.list())
+	b = append(binary.AppendUvarint(b, uint64(len(progress))), progress...)
 	return appendTracked(b, s.trackedList())
 }
 
@@ -110,7 +119,7 @@ func (in *input) trailer(s *state, version byte) {
 	}
 }
 
-func (s *state) appendGiven(b []byte, appendSet func([]byte, *ranges) []byte) []byte {
+func (s *state) appendGiven(b []byte, write func([]byte, *ranges) []byte) []byte {
 	given := s.given
 	if given == nil {
 		given = make([]ranges, reasons)
@@ -120,7 +129,7 @@ func (s *state) appendGiven(b []byte, appendSet func([]byte, *ranges) []byte) []
 	}
 	b = binary.AppendUvarint(b, uint64(len(given)-1))
 	for i := 1; i < len(given); i++ {
-		b = appendSet(b, &given[i])
+		b = write(b, &given[i])
 	}
 	return b
 }
@@ -152,16 +161,14 @@ func (in *input) requireLive(s *state, set *ranges) {
 	}
 }
 
-// appendReturns writes the counts of returns, after some offsets with the count 0.
-func (s *state) appendReturns(b []byte, marks []core.Offset) []byte {
-	var w listWriter
-	for _, o := range marks {
-		w.addValue(o, 0)
-	}
+func (s *state) appendReturns(b []byte) []byte {
+	var list []byte
+	n, last := uint64(0), core.Offset(0)
 	for o, count := range s.returns.all() {
-		w.addValue(o, int64(count))
+		list = binary.AppendUvarint(binary.AppendVarint(list, int64(o-last)), uint64(count))
+		n, last = n+1, o
 	}
-	return w.appendTo(b)
+	return append(binary.AppendUvarint(b, n), list...)
 }
 
 func (in *input) returns(s *state) (marks []core.Offset) {

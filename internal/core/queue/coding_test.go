@@ -171,7 +171,7 @@ func TestValuesInEntriesAreCheckedAtTheirLimits(t *testing.T) {
 	}
 }
 
-// checkpointParts are the parts of a checkpoint of version 3, as listformat.go documents them.
+// checkpointParts are the parts of a checkpoint of version 3, as legacy.go documents them.
 type checkpointParts struct{ version, next, live, priorities, spans, times, given, sessions, gone, progress, tracked []byte }
 
 func (p checkpointParts) bytes() []byte {
@@ -208,11 +208,11 @@ func TestCheckpointHasTheDocumentedFormat(t *testing.T) {
 	marked.spans = encoded(2, signed(1), 1, 2, signed(1000), signed(2), 1, 2, signed(-10))
 	marked.times = encoded(2, signed(4), 2000, signed(1), 3000, 1, signed(5), 1500, 3, signed(1), 0, signed(-1), 0, signed(2), 7)
 	want := marked.bytes()
-	equal(t, "checkpoint", d.Encode(), want)
-	equal(t, "compact checkpoint", d.Snapshot().Encode(core.CompactStateVersion), sampleBlocks(sampleRows))
+	equal(t, "checkpoint", d.encodeLists(), want)
+	equal(t, "compact checkpoint", d.Snapshot().Encode(), sampleBlocks(sampleRows))
 	old, err := Decode(sampleCheckpoint.bytes(), plain)
 	equal(t, "error for the checkpoint of an earlier release", err, nil)
-	equal(t, "rewritten checkpoint of an earlier release", old.Encode(), sampleCheckpoint.bytes())
+	equal(t, "rewritten checkpoint of an earlier release", old.encodeLists(), sampleCheckpoint.bytes())
 	for _, b := range [][]byte{want, sampleBlocks(sampleRows)} {
 		for n := range len(b) + 1 {
 			_, err := Decode(b[:n], plain)
@@ -295,10 +295,46 @@ func TestValuesInCheckpointsAreCheckedAtTheirLimits(t *testing.T) {
 func TestCheckpointWithTheLatestDeadlineCanBeRead(t *testing.T) {
 	d := newDriver(t, plain, 0)
 	d.publish(core.Record{Expires: 1 << 62}, core.Record{NotBefore: 1 << 62})
-	for _, version := range []int{core.CompactStateVersion, core.CompactStateVersion - 1} {
-		q, err := Decode(d.Snapshot().Encode(version), plain)
+	for _, legacy := range []bool{false, true} {
+		q, err := Decode(d.checkpoint(legacy), plain)
 		equal(t, "error", err, nil)
 		q.Lead(d.now)
 		equal(t, "ready messages", q.Inspect().Ready, 1)
+	}
+}
+
+func TestFingerprintDistinguishesEachFact(t *testing.T) {
+	seen := map[string]string{}
+	add := func(name string, stamp core.Stamp, r core.Record, edit func(*facts)) {
+		d, f := &driver{Queue: New(plain), t: t}, new(facts)
+		d.apply(batchOf(0, stamp, core.Record{}, r))
+		if edit != nil {
+			edit(f)
+			d.apply(entryOf(f))
+		}
+		sum := string(d.Fingerprint())
+		equal(t, "case with the same fingerprint as "+name, seen[sum], "")
+		seen[sum] = name
+	}
+	add("plain", 1000, core.Record{}, nil)
+	add("stamp", 1001, core.Record{}, nil)
+	for name, r := range map[string]core.Record{"size": {Value: []byte("ab")}, "priority": {Priority: 1, HasPriority: true},
+		"expiration": {Expires: 2000}, "delay": {NotBefore: 2000}} {
+		add(name, 1000, r, nil)
+	}
+	for name, edit := range map[string]func(*facts){
+		"ceiling":        func(f *facts) { f.ceiling = 2 },
+		"reserved":       func(f *facts) { f.reserved = offsets("0-1") },
+		"fewer reserved": func(f *facts) { f.reserved = offsets("1") },
+		"returned":       func(f *facts) { f.giveBack(1, 1, 1) },
+		"tracked":        func(f *facts) { f.tracked = []core.TrackedMessage{{Offset: 1, Order: 1}} },
+		"expired":        func(f *facts) { f.give(core.ForwardExpired, 1, 1) },
+		"rejected":       func(f *facts) { f.give(core.ForwardRejected, 1, 1) },
+		"progress":       func(f *facts) { f.give(core.ForwardRejected, 1, 1); f.advance(1, 1, "a") },
+		"accepted":       func(f *facts) { f.settle(Accepted, 1, 1) },
+		"missing":        func(f *facts) { f.settle(Missing, 1, 1) },
+		"session":        func(f *facts) { f.contribute(-5, 7) },
+	} {
+		add(name, 1000, core.Record{}, edit)
 	}
 }

@@ -441,21 +441,20 @@ func TestAutoDeleteQueueWaitsForConsumersThatEndedWithItsLeader(t *testing.T) {
 }
 
 func TestOrphanedAutoDeleteQueueIsDeletedAfterALeadershipTransfer(t *testing.T) {
-	for name, c := range map[string]struct{ records, returns, deleted bool }{
-		"no consumer returns":     {records: true, deleted: true},
-		"a consumer returns":      {records: true, returns: true},
-		"earlier cluster version": {},
+	for name, c := range map[string]struct{ returns, deleted bool }{
+		"no consumer returns": {deleted: true},
+		"a consumer returns":  {returns: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDriver(t, withDefaults(core.QueueSettings{AutoDelete: true}), 0)
 			d.consume(1, 0)
 			d.advance(0)
-			d.failOver(&Succession{LeaderDied: true, RecordsOrphans: c.records})
+			d.failOver(&Succession{LeaderDied: true})
 			if d.advance(10_000); c.returns {
 				d.consume(1, 0)
 				d.advance(0)
 			}
-			d.failOver(&Succession{RecordsOrphans: c.records})
+			d.failOver(&Succession{})
 			if c.deleted {
 				d.isUnusedAfter(60_000)
 			}

@@ -56,7 +56,7 @@ func TestReadyMessageCostsOnlyTheBitsOfItsSize(t *testing.T) {
 	b, batches = record.Builder{}, nil
 	cost := heap() - before
 	info := q.Inspect()
-	t.Logf("%d messages ready: %d KiB in memory, checkpoint of %d KiB", info.Ready, cost>>10, len(q.Encode())>>10)
+	t.Logf("%d messages ready: %d KiB in memory, checkpoint of %d KiB", info.Ready, cost>>10, len(q.Snapshot().Encode())>>10)
 	if cost > n*14/8 || info.Ready != n || info.Bytes != int64(want) {
 		t.Errorf("%d bytes of memory; %+v, and %d bytes were appended", cost, info, want)
 	}
@@ -240,7 +240,6 @@ func idle(t *testing.T, left bool, most int64) {
 	for i := range queues {
 		q := New(core.QueueSettings{TTLMs: -1, DeliveryLimit: -1})
 		q.Lead(core.Now{Mono: 1, Wall: 1})
-		q.SetLookahead(LookaheadWindow)
 		q.Attach(core.Consumer{Incarnation: 1, ID: 1}, 1, &core.Attach{Messages: -1}, nil)
 		play(t, q, &out)
 		if err := q.Apply(e); err != nil {

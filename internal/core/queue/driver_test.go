@@ -121,7 +121,7 @@ func (d *driver) change(edit func(*core.QueueSettings)) {
 // failOver replaces the leader with one that starts from its checkpoint. by may be nil.
 func (d *driver) failOver(by *Succession) {
 	d.failOvers++ // alternates between the formats
-	q, err := Decode(d.Snapshot().Encode(core.CompactStateVersion-d.failOvers%2), d.set)
+	q, err := Decode(d.checkpoint(d.failOvers%2 == 1), d.set)
 	if err != nil {
 		d.t.Fatal(err)
 	}

@@ -91,7 +91,10 @@ func TestTTLRulesAreRecordedOnlyWhileMessagesNeedThem(t *testing.T) {
 	d.has(20, "ready 1, expired 3")
 	setTTL(50, "[{3 40} {4 50}]")
 	d.failOver(nil)
-	equal(t, "proposal of a new leader", d.turn().Propose, "[]")
+	var f facts
+	equal(t, "error of parse", f.parse(d.turn().Propose), nil)
+	f.reserved = nil
+	equal(t, "a new leader proposes only reservations", f.empty(), true)
 }
 
 func TestQueueWithoutRecordedRulesRecordsThemWhenNeeded(t *testing.T) {

@@ -59,7 +59,7 @@ func TestLargeDecisionIsSeveralEntries(t *testing.T) {
 	if live, _ := q.Live(); live != n || q.SettledThrough(core.SessionOf(1)) != 1 {
 		t.Errorf("%d live, settled through %d", live, q.SettledThrough(core.SessionOf(1)))
 	}
-	if !bytes.Equal(q.Encode(), other.Encode()) {
+	if !bytes.Equal(q.encodeLists(), other.encodeLists()) {
 		t.Error("the copies differ")
 	}
 }
@@ -256,7 +256,7 @@ func FuzzCheckpoint(f *testing.F) {
 	if err := q.Apply(&core.Entry{Kind: core.EntryQueue, Data: x.encode(nil)}); err != nil {
 		f.Fatal(err)
 	}
-	f.Add(q.Encode())
+	f.Add(q.encodeLists())
 	f.Add(sampleCheckpoint.bytes())
 	f.Add(sampleBlocks(sampleRows))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -265,9 +265,9 @@ func FuzzCheckpoint(f *testing.F) {
 		if next > fuzzMessagesMax {
 			return
 		}
-		encode := (*Queue).Encode
+		encode := (*Queue).encodeLists
 		if version == stateVersionBlocks {
-			encode = func(q *Queue) []byte { return q.Snapshot().Encode(core.CompactStateVersion) }
+			encode = func(q *Queue) []byte { return q.Snapshot().Encode() }
 		}
 		q, err := Decode(b, plain)
 		if err != nil {

@@ -18,14 +18,13 @@ type router struct {
 	*driver
 	route    func(core.Offset) string // the targets of a message
 	down     string
-	version  int
 	stored   map[rune][]core.Offset
 	attempts int
 }
 
 func newRouter(t *testing.T, atLeastOnce bool, messages int, route func(core.Offset) string) *router {
 	set := core.QueueSettings{DeliveryLimit: -1, ForwardTo: []byte("x"), ForwardRetry: atLeastOnce}
-	return &router{driver: newDriver(t, set, messages), route: route, version: core.ClusterVersion, stored: map[rune][]core.Offset{}}
+	return &router{driver: newDriver(t, set, messages), route: route, stored: map[rune][]core.Offset{}}
 }
 
 // run lets time pass in steps of 50 ms, and answers every attempt.
@@ -44,7 +43,7 @@ func (r *router) step() (busy bool) {
 	}
 	for _, f := range out.Forwards {
 		r.attempts++
-		r.Forwarded(f.Offset, r.send(&f), r.version)
+		r.Forwarded(f.Offset, r.send(&f))
 	}
 	return out.Propose != nil || len(out.Forwards) > 0
 }
@@ -132,7 +131,7 @@ func TestUnroutableMessageDoesNotHoldUpThoseThatGetARoute(t *testing.T) {
 func TestProgressSurvivesCheckpointsAndAdoption(t *testing.T) {
 	copies := map[string]func(*Queue) *Queue{
 		"checkpoint": func(q *Queue) *Queue {
-			decoded, err := Decode(q.Encode(), q.set)
+			decoded, err := Decode(q.encodeLists(), q.set)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -164,15 +163,6 @@ func TestProgressSurvivesCheckpointsAndAdoption(t *testing.T) {
 	}
 }
 
-func TestProgressIsNotWrittenInAnOlderCluster(t *testing.T) {
-	r := newRouter(t, true, 10, to("ab"))
-	r.down, r.version = "a", core.ForwardProgressVersion-1
-	r.run(10_000)
-	if r.wantStored('b'); r.Encode()[0] != stateVersion {
-		t.Errorf("the checkpoint has version %d", r.Encode()[0])
-	}
-}
-
 func TestWaitingMessagesCountTowardLimitsAndArePurged(t *testing.T) {
 	for _, limits := range []core.QueueSettings{{LengthMax: 600}, {BytesMax: 600}} {
 		r := newRouter(t, true, 300, to("a"))
@@ -188,7 +178,7 @@ func TestWaitingMessagesCountTowardLimitsAndArePurged(t *testing.T) {
 		if n := r.Purge(); n != 599 || r.Purge() != 0 {
 			t.Errorf("purged %d messages, want 599", n)
 		}
-		r.Forwarded(300, errors.New("late"), r.version)
+		r.Forwarded(300, errors.New("late"))
 		r.down = ""
 		r.run(6000)
 		if r.wantWaiting(0); len(r.stored) > 0 || !r.Purged() || r.Full(600, 600) {

@@ -71,7 +71,7 @@ func (w *workload) turn() {
 		w.unacked = append(w.unacked, w.out.Lends...)
 		for _, f := range w.out.Forwards {
 			if !w.stalled {
-				w.q.Forwarded(f.Offset, nil, core.ClusterVersion)
+				w.q.Forwarded(f.Offset, nil)
 			}
 		}
 		if w.out.Propose != nil {

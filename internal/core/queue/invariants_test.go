@@ -333,7 +333,7 @@ func (d *driver) randomCall(r *rand.Rand) {
 		d.Rest()
 	case 10, 11, 12:
 		for _, o := range attempts {
-			d.Forwarded(o, oneOf(r, nil, nil, errRefused, blockedBy(1), blockedBy(1, 2), blockedBy(core.NoTarget)), core.ClusterVersion)
+			d.Forwarded(o, oneOf(r, nil, nil, errRefused, blockedBy(1), blockedBy(1, 2), blockedBy(core.NoTarget)))
 		}
 	default:
 		d.randomConsumerCall(r)
@@ -384,7 +384,7 @@ func TestInvariantsHoldAfterRandomCalls(t *testing.T) {
 			for range 30 {
 				d.advance(10_000)
 				for _, o := range d.attempts() {
-					d.Forwarded(o, nil, core.ClusterVersion)
+					d.Forwarded(o, nil)
 				}
 			}
 			equal(t, "oldest message at the end", d.Oldest(), d.Next())

@@ -8,8 +8,7 @@ import (
 	"trine/internal/core"
 )
 
-// lendAhead is the number of ready messages that a leader reserves in advance. A ceiling is raised by that many, and
-// again when half of them are delivered.
+// lendAhead is the number of ready messages that a leader reserves in advance.
 const lendAhead = 4096
 
 // leader is what the leader decided and its copies do not know. Every live message
@@ -18,7 +17,6 @@ const lendAhead = 4096
 type leader struct {
 	taken    map[core.Session]int64 // settlements, whether they hold or not
 	under    core.Offset            // below it anything may have been lent by an earlier leader
-	ceiling  core.Offset            // asked for
 	lanes    []lane                 // by priority
 	top      int                    // no lane above it has anything
 	unsorted ranges                 // ready, and not in a lane yet: see sorting.go
@@ -73,7 +71,7 @@ type leader struct {
 	used    bool
 	unused  bool
 	hold    bool // what may be in others' hands is not lent: see Hold
-	blocked bool // somebody waits for the ceiling, or for those who were asked
+	blocked bool // somebody waits for a reservation, or for those who were asked
 
 	unusedSeen      bool // an earlier Turn has seen unused, but the queue had to be kept
 	activityChanged bool // since the last reportActivity
@@ -96,12 +94,11 @@ type behind struct {
 }
 
 // Lead makes this copy decide. All entries of earlier leaders must have been
-// applied: what one of them settled would be lent again otherwise. Every message
-// under the ceiling may be in a consumer's hands: it counts as lent before.
+// applied: what one of them settled would be lent again otherwise. Every reserved
+// message may be in a consumer's hands: it counts as lent before.
 func (q *Queue) Lead(now core.Now) {
 	s := &q.state
-	l := &leader{ceiling: s.ceiling, usedAt: now.Mono,
-		taken: maps.Clone(s.sessions)}
+	l := &leader{usedAt: now.Mono, taken: maps.Clone(s.sessions)}
 	own := s.next
 	if by := q.succession; by != nil { // this leader's own messages may have been applied already
 		own = min(own, by.From)
@@ -182,13 +179,8 @@ func (q *Queue) Again(from, to core.Offset) {
 	}
 	l.again.add(from, to)
 	q.deliveredEnd = max(q.deliveredEnd, to+1)
-	if q.lookahead != LookaheadCeiling {
-		l.proposeReservation(core.OffsetRange{From: from, To: to})
-		l.reserved.usable.remove(from, to)
-	} else if l.ceiling <= to {
-		l.ceiling = to + 1
-		l.says().ceiling = l.ceiling
-	}
+	l.proposeReservation(core.OffsetRange{From: from, To: to})
+	l.reserved.usable.remove(from, to)
 }
 
 // Hold keeps what may be in consumers' hands from being lent, and whatever is

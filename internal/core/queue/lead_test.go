@@ -13,7 +13,7 @@ func TestFollowerMakesNoDecisions(t *testing.T) {
 	d.consume(1, 1)
 	d.advance(0)
 	d.Follow()
-	id, before := consumerOn(1), d.Encode()
+	id, before := consumerOn(1), d.encodeLists()
 	for _, call := range []func(){
 		func() { d.Again(0, 9000) }, func() { d.Hold(true) }, d.Lost, d.Rest,
 		func() { d.credit(1, core.Credit{Messages: 1}) }, func() { d.Detach(id) }, func() { d.Over(1) }, func() { d.ProcessEnded(1) },
@@ -23,7 +23,7 @@ func TestFollowerMakesNoDecisions(t *testing.T) {
 		call()
 		d.delivers(0, "none")
 	}
-	equal(t, "checkpoint", d.Encode(), before)
+	equal(t, "checkpoint", d.encodeLists(), before)
 	equal(t, "result of Attach", d.Attach(id, 1, &core.Attach{}, nil), core.NotLeader)
 	equal(t, "Leads, Has, Full, Settle", []bool{d.Leads(), d.Has(id), d.Full(9, 9), d.Settle(-4, 1, 2, nil)}, make([]bool, 4))
 	equal(t, "Purge, Purged, Unacked, Upcoming", []any{d.Purge(), d.Purged(), d.Unacked(0, 9), d.Upcoming(nil, 9)}, "[0 true [] []]")
@@ -32,26 +32,18 @@ func TestFollowerMakesNoDecisions(t *testing.T) {
 	equal(t, "results of Suspend", len(ended)+len(entries), 0)
 }
 
-func TestCeilingIsRaisedWhenHalfOfItsLeadIsUsed(t *testing.T) {
-	d := newDriver(t, plain, 0)
-	d.addSized(3*lendAhead, 0)
-	d.advance(0)
-	equal(t, "ceiling without a consumer", d.Ceiling(), 0)
-	d.consume(1, lendAhead/2)
-	d.want(0, lendAhead/2)
-	equal(t, "ceiling", d.Ceiling(), lendAhead)
-	d.credit(1, core.Credit{Messages: 1})
-	d.want(0, 1)
-	const raised = lendAhead*3/2 + 1
-	equal(t, "raised ceiling", d.Ceiling(), raised)
-	for _, c := range [][2]core.Offset{{raised - 1, raised}, {raised, raised + 1}, {5, raised + 1}} {
-		d.Again(c[0], c[0])
-		d.advance(0)
-		equal(t, "ceiling after Again", d.Ceiling(), c[1])
-	}
-	d.credit(1, core.Credit{Messages: 2 * lendAhead})
+func TestStoredCeilingReservesAllMessagesBelowIt(t *testing.T) {
+	d := &driver{Queue: New(plain), t: t, now: core.Now{Mono: core.Second, Wall: 1000}}
+	d.add(4)
+	d.apply(entryOf(&facts{ceiling: 2}))
+	d.Lead(d.now)
+	d.consume(1, 4)
 	lends := d.turn().Lends
-	equal(t, "last delivery before the next commit", lends[len(lends)-1].Offset, raised)
+	equal(t, "deliveries before the first reservation is committed", len(lends), 2)
+	equal(t, "marked as redelivered", lends[0].Again && lends[1].Again, true)
+	lends = d.delivers(0, "2-3")
+	equal(t, "marked above the ceiling", lends[0].Again || lends[1].Again, false)
+	equal(t, "ceiling", d.Ceiling(), 2)
 }
 
 func TestHoldBlocksOnlyMessagesThatMayHaveBeenDelivered(t *testing.T) {

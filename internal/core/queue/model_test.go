@@ -47,8 +47,9 @@ type message struct {
 	counts int32
 	holder *client
 
-	everLent bool
-	done     bool // a client accepted or rejected it, and its node lives
+	inherited bool // it was reserved when this leader began
+	everLent  bool
+	done      bool // a client accepted or rejected it, and its node lives
 }
 
 type client struct {
@@ -76,25 +77,25 @@ type node struct {
 }
 
 type world struct {
-	set     core.QueueSettings
-	copies  []*Queue
-	leader  int
-	log     []core.Entry // proposed, not committed
-	index   core.Index
-	next    core.Offset
-	now     core.Now
-	ceiling core.Offset // fact
-	under   core.Offset // as the leader began
-	holding bool
-	msgs    []*message
-	nodes   []*node
-	ids     core.ConsumerID
-	routing map[core.Offset]bool
-	out     Effects
-	lost    bool // a proposal waits to be made again
-	active  *client
-	returns int64 // the last TrackedMessage.Order
-	observe func(*world)
+	set      core.QueueSettings
+	copies   []*Queue
+	leader   int
+	log      []core.Entry // proposed, not committed
+	index    core.Index
+	next     core.Offset
+	now      core.Now
+	reserved map[core.Offset]bool // fact
+	under    core.Offset          // after the last message that was reserved when the leader began
+	holding  bool
+	msgs     []*message
+	nodes    []*node
+	ids      core.ConsumerID
+	routing  map[core.Offset]bool
+	out      Effects
+	lost     bool // a proposal waits to be made again
+	active   *client
+	returns  int64 // the last TrackedMessage.Order
+	observe  func(*world)
 }
 
 func (w *world) q() *Queue { return w.copies[w.leader] }
@@ -190,7 +191,7 @@ func (w *world) facts(t *rapid.T, data []byte) {
 	if err := f.parse(data); err != nil {
 		t.Fatal(err)
 	}
-	w.ceiling = max(w.ceiling, f.ceiling)
+	w.applyReservations(t, &f)
 	for _, r := range f.returned {
 		for o := r.From; o <= r.To; o++ {
 			if r.count <= w.msgs[o].count {
@@ -313,7 +314,7 @@ func (w *world) turn(t *rapid.T) {
 	for _, l := range w.out.Lends {
 		w.lent(t, l)
 	}
-	if !w.blocked() && !w.holding {
+	if !w.blocked(t) && !w.holding {
 		w.limit()
 		for _, c := range w.clients(true) {
 			if c.credit > 0 && c.bytes > 0 && len(w.ready()) > 0 && !w.set.SingleActive {
@@ -386,10 +387,10 @@ func (w *world) lent(t *rapid.T, l Lending) {
 		}
 		w.active = c
 	}
-	if l.Offset >= w.ceiling || w.holding && l.Offset < w.under {
-		t.Fatalf("message %d is lent, ceiling %d, held back below %d", l.Offset, w.ceiling, w.under)
+	if !w.reserved[l.Offset] || w.holding && l.Offset < w.under {
+		t.Fatalf("message %d is lent, reserved %v, held back below %d", l.Offset, w.reserved[l.Offset], w.under)
 	}
-	if l.Returned != m.counts || m.everLent && !l.Again || !l.Again && m.offset < w.under {
+	if l.Returned != m.counts || m.everLent && !l.Again || !l.Again && m.inherited {
 		t.Fatalf("message %d was returned %d times, lent %v: %+v", l.Offset, m.counts, m.everLent, l)
 	}
 	if l.Requeued != m.tracked.Requeued || !bytes.Equal(l.Annotations, m.tracked.Annotations) {
@@ -416,19 +417,6 @@ func (w *world) lent(t *rapid.T, l Lending) {
 	if !w.node(c).broken {
 		c.holds[l.Offset] = true
 	}
-}
-
-// blocked says whether somebody waits for the ceiling, or for the hold to end.
-func (w *world) blocked() bool {
-	ready := w.ready()
-	if len(ready) == 0 {
-		return false
-	}
-	o := ready[0].offset
-	if o < w.ceiling && !(w.holding && o < w.under) {
-		return false
-	}
-	return slices.ContainsFunc(w.clients(true), func(c *client) bool { return c.credit > 0 && c.bytes > 0 })
 }
 
 func (w *world) limit() {
@@ -465,18 +453,21 @@ func (w *world) compare(t *rapid.T) {
 
 // check compares the copies, after all that is committed.
 func (w *world) check(t *rapid.T) {
-	state := w.copies[0].Encode()
+	want := w.copies[0].Fingerprint()
 	for i := range w.copies {
-		if !bytes.Equal(state, w.copies[i].Encode()) {
+		if !bytes.Equal(want, w.copies[i].Fingerprint()) {
 			t.Fatalf("copy %d is not equal to copy 0", i)
 		}
 	}
-	version := rapid.IntRange(core.CompactStateVersion-1, core.CompactStateVersion).Draw(t, "cluster version")
-	again, err := Decode(w.q().Snapshot().Encode(version), w.set)
+	lists := w.q().encodeLists()
+	if old, err := Decode(lists, w.set); err != nil || !bytes.Equal(lists, old.encodeLists()) {
+		t.Fatalf("a copy from a legacy checkpoint differs, error %v", err)
+	}
+	again, err := Decode(w.q().Snapshot().Encode(), w.set)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !bytes.Equal(state, again.Encode()) {
+	if !bytes.Equal(want, again.Fingerprint()) {
 		t.Fatal("a decoded copy differs")
 	}
 	other := rapid.IntRange(0, len(w.copies)-1).Draw(t, "restarts")

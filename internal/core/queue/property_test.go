@@ -10,6 +10,45 @@ import (
 	"trine/internal/core"
 )
 
+// applyReservations takes the reservations of a committed entry into the model.
+func (w *world) applyReservations(t *rapid.T, f *facts) {
+	for _, r := range f.revoked {
+		for o := r.From; o <= r.To; o++ {
+			delete(w.reserved, o)
+		}
+	}
+	for _, r := range f.reserved {
+		for o := r.From; o <= r.To; o++ {
+			w.reserved[o] = true
+		}
+	}
+	for _, m := range w.msgs {
+		if m.everLent && m.fate == 0 && !w.reserved[m.offset] {
+			t.Fatalf("message %d was delivered, and has lost its reservation", m.offset)
+		}
+	}
+}
+
+// blocked reports whether a consumer waits for a reservation, or for the hold to end.
+func (w *world) blocked(t *rapid.T) bool {
+	ready := w.ready()
+	if len(ready) == 0 || !slices.ContainsFunc(w.clients(true), func(c *client) bool { return c.credit > 0 && c.bytes > 0 }) {
+		return false
+	}
+	o := ready[0].offset
+	if w.holding && o < w.under {
+		return true
+	}
+	// A pending message is still reserved until its revocation is committed.
+	if r := w.q().lead.reserved; w.reserved[o] && !r.pending.has(o) {
+		return false
+	}
+	if len(w.log) == 0 && w.out.Propose == nil && !w.lost {
+		t.Fatalf("message %d waits for a reservation that was not proposed", o)
+	}
+	return true
+}
+
 // finish lets everything come to an end: each message must have had exactly one.
 func (w *world) finish(t *rapid.T) {
 	for i := range w.nodes {
@@ -31,7 +70,7 @@ func (w *world) finish(t *rapid.T) {
 		w.turn(t)
 		w.commitAll(t)
 		for _, o := range slices.Sorted(maps.Keys(w.routing)) {
-			w.q().Forwarded(o, nil, core.ClusterVersion)
+			w.q().Forwarded(o, nil)
 			delete(w.routing, o)
 			w.msgs[o].place = atDecided
 		}
@@ -59,7 +98,8 @@ func TestNothingIsLostNorSettledTwice(t *testing.T) {
 
 // playModel compares a queue with the model during random actions. It calls observe after each turn.
 func playModel(t *rapid.T, observe func(*world)) {
-	w := &world{now: core.Now{Mono: core.Second, Wall: 1000}, routing: map[core.Offset]bool{}, observe: observe}
+	w := &world{now: core.Now{Mono: core.Second, Wall: 1000}, routing: map[core.Offset]bool{}, observe: observe,
+		reserved: map[core.Offset]bool{}}
 	w.set = core.QueueSettings{TTLMs: -1, DeliveryLimit: -1, DropHead: true,
 		Priorities: rapid.SampledFrom([]uint8{0, 2}).Draw(t, "priorities")}
 	if rapid.IntRange(0, 3).Draw(t, "limits") == 0 {

@@ -239,10 +239,10 @@ func (q *Queue) facts(index core.Index, data []byte) error {
 		}
 		q.extend(x)
 	}
-	s.ceiling = max(s.ceiling, f.ceiling)
-	if l := q.lead; l != nil && f.ceiling > l.ceiling { // an adoption says that these messages may have been delivered
-		l.ceiling, l.under = f.ceiling, max(l.under, min(f.ceiling, s.next))
+	if l := q.lead; l != nil && f.ceiling > s.ceiling { // an adoption says that these messages may have been delivered
+		l.under = max(l.under, min(f.ceiling, s.next))
 	}
+	s.ceiling = max(s.ceiling, f.ceiling)
 	s.applyReservations(f)
 	if l := q.lead; l != nil && own && len(f.reserved) > 0 {
 		l.useReservations().applied.push(grant{index, slices.Clone(f.reserved)})

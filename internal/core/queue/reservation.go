@@ -11,17 +11,17 @@ import "trine/internal/core"
 //
 // A leader keeps a window reserved, even without consumers, so that no delivery has to wait for its reservation. The
 // window consists of the next lendAhead ready messages and the next lendAhead unassigned offsets, because a new message
-// can overtake the ready ones. The unused part is what a crash marks wrongly. Earlier cluster versions have only a
-// ceiling, which reserves all offsets below it.
+// can overtake the ready ones. The unused part is what a crash marks wrongly.
+//
+// The ceiling reserves all offsets below it. It comes from an adoption, from Found, or from the data of a release before
+// 0.12.0.
 
 // Lookahead says how a leader reserves messages.
 type Lookahead uint8
 
 const (
-	// LookaheadCeiling raises the ceiling, which all cluster versions understand.
-	LookaheadCeiling Lookahead = iota
 	// LookaheadWindow keeps the window reserved.
-	LookaheadWindow
+	LookaheadWindow Lookahead = iota
 	// LookaheadMinimal reserves only the messages for which consumers are waiting. It suits a leadership that is about
 	// to end in order, but perhaps without a call of PrepareHandover that can still be committed.
 	LookaheadMinimal
@@ -113,9 +113,6 @@ func (l *leader) inheritReservations(s *state, own core.Offset) {
 
 // useReservation reports whether a ready message may be delivered now. If so, the caller must deliver it.
 func (l *leader) useReservation(q *Queue, o core.Offset) bool {
-	if q.lookahead == LookaheadCeiling {
-		return o < q.state.ceiling
-	}
 	r := l.useReservations()
 	r.starved = r.usable.remove(o, o) == 0 && o >= q.state.ceiling && (!l.again.has(o) || r.pending.has(o))
 	if !r.starved {
@@ -149,7 +146,7 @@ func (l *leader) activateReservations() {
 
 // reserve adjusts the reservations at the end of a Turn.
 func (l *leader) reserve(q *Queue) {
-	if q.lookahead == LookaheadCeiling || len(l.consumers) == 0 && l.ready == 0 && l.coming == 0 && !q.HasWindow() {
+	if len(l.consumers) == 0 && l.ready == 0 && l.coming == 0 && !q.HasWindow() {
 		return
 	}
 	r, now := l.useReservations(), l.position(q)

@@ -12,7 +12,6 @@ import (
 // reservingDriver returns a leader with reservations, a backlog, and a consumer whose credit acknowledgments renew.
 func reservingDriver(t *testing.T, backlog int, prefetch int32) *driver {
 	d := newDriver(t, withDefaults(core.QueueSettings{Priorities: 9}), backlog)
-	d.SetLookahead(LookaheadWindow)
 	d.attach(1, core.Attach{Messages: prefetch, Renew: true})
 	return d
 }
@@ -23,7 +22,6 @@ func (d *driver) markedAfterCrash() string {
 	successor := *d
 	successor.failOvers = 1 // the current format of checkpoints
 	successor.failOver(nil)
-	successor.SetLookahead(LookaheadWindow)
 	successor.attach(9, core.Attach{Messages: -1})
 	var marked []core.Offset
 	for _, l := range successor.advance(0) {
@@ -58,7 +56,6 @@ func TestDeliveriesDoNotWaitForReservations(t *testing.T) {
 		"mixed messages": slices.Repeat([]core.Record{{Priority: 9}, {}, {}}, 60)} {
 		t.Run(name, func(t *testing.T) {
 			d := newDriver(t, withDefaults(core.QueueSettings{Priorities: 9}), backlog)
-			d.SetLookahead(LookaheadWindow)
 			d.advance(0) // without a consumer
 			d.attach(1, core.Attach{Messages: perTurn, Renew: true})
 			for turn := range 200 {
@@ -82,7 +79,6 @@ func TestDeliveriesDoNotWaitForReservations(t *testing.T) {
 
 func TestWindowFollowsDroppedMessages(t *testing.T) {
 	d := newDriver(t, withDefaults(core.QueueSettings{LengthMax: 10_000, DropHead: true}), 10_000)
-	d.SetLookahead(LookaheadWindow)
 	for range 30 {
 		d.add(500)
 		d.advance(0)
@@ -192,7 +188,6 @@ func (m *reservationModel) restart(t *rapid.T, entries int) {
 	m.q, m.log, m.applied, m.durable, m.held = New(m.set), m.log[:entries], 0, entries, nil
 	m.apply(t, entries)
 	m.q.Lead(m.now)
-	m.q.SetLookahead(LookaheadWindow)
 	m.seq = m.q.SettledThrough(core.SessionOf(1))
 }
 

@@ -43,7 +43,7 @@ func (d *driver) forwardsAfter(ms int64, want string) []Forwarding {
 // result reports the same result for the attempts of several messages.
 func (d *driver) result(messages string, err error) {
 	for _, o := range expand(messages) {
-		d.Forwarded(o, err, core.ClusterVersion)
+		d.Forwarded(o, err)
 	}
 }
 
@@ -78,7 +78,7 @@ func TestAttemptsInProgressAreLimitedAndSharedByTargets(t *testing.T) {
 			d.advance(0)
 			equal(t, "first attempts", len(d.seen.Forwards), routingMax)
 			for _, f := range d.seen.Forwards {
-				d.Forwarded(f.Offset, blockedBy(core.StreamID(1+int(f.Offset)%targets)), core.ClusterVersion)
+				d.Forwarded(f.Offset, blockedBy(core.StreamID(1+int(f.Offset)%targets)))
 			}
 		}
 		d.advance(0)
@@ -87,7 +87,7 @@ func TestAttemptsInProgressAreLimitedAndSharedByTargets(t *testing.T) {
 			d.advance(0)
 			equal(t, "retries", len(d.seen.Forwards), min(want, left))
 			for _, f := range d.seen.Forwards {
-				d.Forwarded(f.Offset, nil, core.ClusterVersion)
+				d.Forwarded(f.Offset, nil)
 			}
 		}
 		d.has(0, "forwarded 1024")
@@ -212,7 +212,7 @@ func TestNumberOfBacklogsIsLimited(t *testing.T) {
 		d.advance(0)
 		for _, f := range d.seen.Forwards {
 			if f.Offset < backlogsMax+2 {
-				d.Forwarded(f.Offset, blockedBy(core.StreamID(1+f.Offset)), core.ClusterVersion)
+				d.Forwarded(f.Offset, blockedBy(core.StreamID(1+f.Offset)))
 			}
 		}
 	}
@@ -225,7 +225,7 @@ func TestProgressOnlyGrows(t *testing.T) {
 	d := deadLetters(t, true, 1)
 	d.forwards(0, "0")
 	for _, c := range [][2]string{{"ab", "ab"}, {"c", "ab"}, {"cd", "ab"}, {"abc", "abc"}} {
-		d.Forwarded(0, &core.ForwardError{Blocked: []core.StreamID{1}, Progress: c[0]}, core.ForwardProgressVersion)
+		d.Forwarded(0, &core.ForwardError{Blocked: []core.StreamID{1}, Progress: c[0]})
 		d.advance(0)
 		equal(t, "progress", d.forwards(5000, "0")[0].Progress, c[1])
 	}

@@ -45,7 +45,7 @@ func TestExtremeDelaysDoNotOverflow(t *testing.T) {
 	if d.Turn(d.now, &out); out.WakeAt < d.now.Mono+core.Hour {
 		t.Errorf("wakes at %d", out.WakeAt)
 	}
-	if _, err := Decode(d.Encode(), set); err != nil || CheckState(d.State(), 3) != nil {
+	if _, err := Decode(d.encodeLists(), set); err != nil || CheckState(d.State(), 3) != nil {
 		t.Errorf("checkpoint: %v; state: %v", err, CheckState(d.State(), 3))
 	}
 	if n := d.Purge(); n != 2 || d.Delayed() != 0 {
@@ -176,7 +176,7 @@ func TestBacklogOfOnePriorityStaysSmall(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		state, ready := q.Encode(), q.lead.lanes[q.lead.top].all()
+		state, ready := q.encodeLists(), q.lead.lanes[q.lead.top].all()
 		if len(state) > 2000 || len(ready) != 1 || (state[0] == stateVersionTracked) != hasPriority {
 			t.Errorf("priority %v: checkpoint version %d with %d bytes; %d ranges", hasPriority, state[0], len(state), len(ready))
 		}

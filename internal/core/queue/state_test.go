@@ -148,7 +148,7 @@ func (m *factsModel) compare(t *testing.T, q *Queue, some core.OffsetRange) {
 	equal(t, "state", q.State(), m.state(between(0, offsetMax)))
 	equal(t, "info", q.Inspect(), core.QueueInfo{Ready: live - given, Bytes: bytes, Forwarding: given, ForwardingBytes: givenBytes})
 	equal(t, "checkpoint version, oldest message, ceiling, sessions and fates",
-		[]any{q.Encode()[0], q.Oldest(), q.Ceiling(), q.state.sessions, q.state.gone}, []any{version, oldest, m.ceiling, m.sessions, m.gone})
+		[]any{q.encodeLists()[0], q.Oldest(), q.Ceiling(), q.state.sessions, q.state.gone}, []any{version, oldest, m.ceiling, m.sessions, m.gone})
 	part := m.state(some)
 	equal(t, "forwards", q.Forwards(some.From, some.To), core.Forwards{GivenUp: part.GivenUp, Progress: part.Progress})
 	var unsettled []core.OffsetRange
@@ -175,7 +175,7 @@ func TestReplicasCheckpointsAndStandbysAgreeWithAModelOfTheFacts(t *testing.T) {
 				replica.apply(m.randomFacts(r, step))
 			}
 			if chance(r, 2) {
-				decoded, err := Decode(replica.Snapshot().Encode(core.CompactStateVersion-r.IntN(2)), set)
+				decoded, err := Decode(replica.checkpoint(r.IntN(2) == 1), set)
 				equal(t, "error of Decode", err, nil)
 				replica.Queue = decoded
 			}

@@ -103,7 +103,7 @@ func (s *story) do(d *datadriven.TestData) {
 		}
 		for _, r := range offsets(name) {
 			for o := r.From; o <= r.To; o++ {
-				s.q.Forwarded(o, err, core.ClusterVersion)
+				s.q.Forwarded(o, err)
 			}
 		}
 	case "wait":
@@ -175,15 +175,15 @@ func (s *story) apply(e *core.Entry) {
 			s.t.Fatal(err)
 		}
 	}
-	state := s.q.Encode()
-	if !bytes.Equal(state, s.copy.Encode()) {
+	want := s.q.Fingerprint()
+	if !bytes.Equal(want, s.copy.Fingerprint()) {
 		s.t.Fatal("the copy is not equal to the leader")
 	}
-	again, err := Decode(state, s.copy.set)
+	again, err := Decode(s.q.Snapshot().Encode(), s.copy.set)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if !bytes.Equal(state, again.Encode()) {
+	if !bytes.Equal(want, again.Fingerprint()) {
 		s.t.Fatal("a decoded copy is not equal to the leader")
 	}
 	s.copy = again
@@ -372,8 +372,11 @@ func (s *story) printFacts(data []byte) {
 		s.t.Fatal(err)
 	}
 	var parts []string
-	if f.ceiling > 0 {
-		parts = append(parts, fmt.Sprintf("ceiling %d", f.ceiling))
+	if len(f.revoked) > 0 {
+		parts = append(parts, "revoked "+text(f.revoked))
+	}
+	if len(f.reserved) > 0 {
+		parts = append(parts, "reserved "+text(f.reserved))
 	}
 	for _, r := range f.returned {
 		parts = append(parts, fmt.Sprintf("returned %s (%d)", text([]core.OffsetRange{r.OffsetRange}), r.count))

@@ -145,18 +145,6 @@ func (t *table) summary(b *block, f field) column {
 	return b.packed.columns[f]
 }
 
-// eachValue calls fn for ranges of a set's messages in a block that have the same value in a field.
-func (t *table) eachValue(b *block, f field, set *ranges, fn func(from, to core.Offset, value int64)) {
-	set.each(b.base, b.last(), func(from, to core.Offset) bool {
-		for i := t.rowOf(b, from); from <= to; i++ {
-			end := min(t.rowEnd(b, i), to)
-			fn(from, end, t.cell(b, f, i))
-			from = end + 1
-		}
-		return true
-	})
-}
-
 // blockBytes returns the size of a range of live messages in one block.
 func (t *table) blockBytes(b *block, from, to core.Offset) (sum int64) {
 	switch n := int64(to - from + 1); {

@@ -29,7 +29,7 @@ func validTTLRules(rules []core.TTLRule) bool {
 
 func ttlNote(from core.Offset) core.Session { return noteLife + 4*core.Session(from) }
 
-// adoptTTLRules adds to f what replaces the queue's rules with those of another queue. An earlier release sends none.
+// adoptTTLRules adds to f what replaces the queue's rules with those of another queue. It keeps them if rules is empty.
 func (q *Queue) adoptTTLRules(f *facts, rules []core.TTLRule) {
 	s := &q.state
 	for len(rules) > 0 && rules[len(rules)-1].From > s.next {

@@ -42,7 +42,6 @@ func (q *Queue) Turn(now core.Now, out *Effects) {
 	l.drained(q, out)
 	l.continuePurge()
 	l.endTurn(out)
-	l.raise(q)
 	l.keepRules(q)
 	out.Ended = append(out.Ended, l.ended...)
 	l.ended = l.ended[:0]
@@ -189,7 +188,7 @@ func (l *leader) lendAll(q *Queue, now core.Now, out *Effects) {
 		if c.credit != noLimit {
 			c.credit--
 		}
-		if c.Settled { // attached by a node of an earlier release, which accepts nothing for it
+		if c.Settled { // only in package fronttest; in a cluster, the consumer's node accepts its messages
 			l.says().settle(Accepted, o, o)
 		} else {
 			c.held.add(o, o)
@@ -233,21 +232,6 @@ func (l *leader) take(s *state, lane int, o core.Offset, back bool) int64 {
 	before := l.bytes.total
 	l.bytes.remove(s, o, o)
 	return before - l.bytes.total
-}
-
-// raise asks for a higher ceiling in good time, where there is somebody to lend to.
-func (l *leader) raise(q *Queue) {
-	if q.lookahead != LookaheadCeiling || len(l.consumers) == 0 || l.ready > 0 && !l.headSorted() {
-		return
-	}
-	base := q.state.next
-	if l.ready > 0 {
-		_, base, _ = l.head(q)
-	}
-	if l.ceiling < base+lendAhead/2 {
-		l.ceiling = base + lendAhead
-		l.says().ceiling = l.ceiling
-	}
 }
 
 // Coming says how many messages are appended and not applied yet. They were there before

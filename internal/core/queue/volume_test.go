@@ -10,10 +10,10 @@ import (
 // Large urgent messages pass many small ones, so an average size is far too high for those that stay.
 func TestByteLimitNeverActsOnAnEstimate(t *testing.T) {
 	const groups, small, large = exactSpansMax/50 + 1, 50, 100_000
-	for _, version := range []int{core.CompactStateVersion - 1, core.CompactStateVersion} {
+	for _, legacy := range []bool{true, false} {
 		d := newDriver(t, withDefaults(core.QueueSettings{Priorities: 1}), 0)
-		restart := func(version int) {
-			q, err := Decode(d.Snapshot().Encode(version), d.set)
+		restart := func(legacy bool) {
+			q, err := Decode(d.checkpoint(legacy), d.set)
 			equal(t, "error of Decode", err, nil)
 			d.Queue = q
 			d.Lead(d.now)
@@ -26,8 +26,8 @@ func TestByteLimitNeverActsOnAnEstimate(t *testing.T) {
 			}
 			d.addRow(1+group, row{size: large, priority: 1})
 		}
-		restart(version)
-		equal(t, "sizes are estimated", d.state.estimates != nil, version < core.CompactStateVersion)
+		restart(legacy)
+		equal(t, "sizes are estimated", d.state.estimates != nil, legacy)
 		d.change(func(s *core.QueueSettings) { s.BytesMax = bytes + groups*large })
 		equal(t, "full at the limit", d.Full(1, 0), false)
 		equal(t, "full above the limit", d.Full(1, 1), true)
@@ -35,7 +35,7 @@ func TestByteLimitNeverActsOnAnEstimate(t *testing.T) {
 		d.attach(1, core.Attach{Messages: groups, Bytes: 1 << 40, Settled: true})
 		d.want(0, groups)
 		d.addSized(2, 14)
-		for _, later := range []int{version, core.CompactStateVersion, version} {
+		for _, later := range []bool{legacy, false, legacy} {
 			d.change(func(s *core.QueueSettings) { s.BytesMax, s.DropHead = bytes+14, false })
 			equal(t, "full without the large messages", d.Full(1, 0), false)
 			equal(t, "full because of the new messages", d.Full(1, bytes+1), true)

@@ -310,14 +310,14 @@ func (r *Replica) cancelEncoding() {
 	}
 }
 
-// Encode returns the state of the stream, and that of the queue or the cluster metadata. Replicas that have applied
-// the same entries return the same bytes.
+// Encode returns the state of the stream, and that of the cluster metadata or the fingerprint of the queue. Replicas that
+// have applied the same entries return the same bytes.
 func (r *Replica) Encode() (memory, machine []byte) {
 	memory = r.Memory.Encode()
 	if r.Def == nil {
 		machine = r.writer.Meta.Encode()
 	} else if r.Queue != nil {
-		machine = r.Queue.Encode()
+		machine = r.Queue.Fingerprint()
 	}
 	return memory, machine
 }

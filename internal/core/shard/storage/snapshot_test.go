@@ -81,7 +81,7 @@ func encodingQueue(t *testing.T) (*shardtest.Node, *shardtest.Replica) {
 
 func TestLargeQueueIsEncodedFromASnapshotThatReplacesTheBytes(t *testing.T) {
 	n, r := encodingQueue(t)
-	want := r.Queue.Encode()
+	want := r.Queue.Fingerprint()
 	r.Add("c")
 	n.Compute()
 	w := n.Take().Writes[0]
@@ -103,7 +103,7 @@ func TestLargeQueueIsEncodedFromASnapshotThatReplacesTheBytes(t *testing.T) {
 	equal(t, "error", err, nil)
 	r.Rewind(r.Applied)
 	for name, restored := range map[string]*storage.Replica{"installed": peer.Replica, "opened": &opened, "rewound": r.Replica} {
-		equal(t, name+": has the state", bytes.Equal(restored.Queue.Encode(), want), true)
+		equal(t, name+": has the state", bytes.Equal(restored.Queue.Fingerprint(), want), true)
 		equal(t, name+": bytes kept", len(restored.Checkpoint.Machine), 0)
 	}
 }

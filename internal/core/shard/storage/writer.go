@@ -182,7 +182,7 @@ func (w *Writer) Salvage(def *core.Stream, rec *core.Recovered) *core.Recovered 
 		cp.Members = replica.Alone(w.Self.Disk)
 	}
 	if def.Queue != nil {
-		cp.Machine = queue.Found(max(rec.Start, cp.Start), cp.Next, rec.Wanted, rec.Bytes, w.Loop.Now.Wall).Encode()
+		cp.Machine = queue.Found(max(rec.Start, cp.Start), cp.Next, rec.Wanted, rec.Bytes, w.Loop.Now.Wall).Snapshot().Encode()
 	}
 	w.Loop.Error("the only replica lost its checkpoint; messages may be redelivered", "stream", def.Name, "damage", rec.Damage)
 	return &left
