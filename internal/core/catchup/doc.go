@@ -26,8 +26,5 @@
 //     traffic.
 //   - 0.5 ms, or 5 ms if no client has written to the sender's node for a second.
 //
-// Releases before 0.5.0 send one piece of whole entries for each request, and no acknowledgments. Both types
-// recognize such a peer by its messages. The receiver then limits the requests in flight itself (receiver.go).
-//
 // Start reading at [Transfer], which decides what a replica keeps and what it fetches.
 package catchup

@@ -33,7 +33,7 @@ func entries(from, to core.Index, size int) (list []core.Entry) {
 	return list
 }
 
-// piece returns consecutive entries as the result of a read, or as the response of an older release.
+// piece returns consecutive entries as the result of a read, or as a piece.
 func piece(from, to core.Index, size int) *core.Filled {
 	return &core.Filled{Entries: entries(from, to, size), Next: to + 1}
 }

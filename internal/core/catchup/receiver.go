@@ -8,12 +8,6 @@ import (
 	"trine/internal/core"
 )
 
-// Limits for a source that answers each request with one piece, or is not known to do more.
-const (
-	requestedMax = 1 << 20
-	requestMin   = requestedMax / 16
-)
-
 // Receiver runs the transfers to the replicas of one node. Call Poll after any other method that changes it.
 type Receiver struct {
 	Limit RateLimit
@@ -31,10 +25,8 @@ type Receiver struct {
 // source is a peer from which entries are fetched.
 type source struct {
 	node      core.NodeID
-	streams   bool // it sends a whole range for one request
 	transfers map[core.StreamID]*Transfer
 	waiting   []*Transfer // need a request; can include stopped ones
-	requested int         // bytes that count toward requestedMax
 	heardAt   core.Time
 }
 
@@ -43,11 +35,10 @@ type run struct {
 	source  *source
 	through core.Index // the last index to fetch
 
-	request      uint64 // ID of the open request, or 0
-	requestEnd   core.Index
-	requestBytes int // its part of source.requested
-	requestedAt  core.Time
-	waiting      bool // it is in source.waiting
+	request     uint64 // ID of the open request, or 0
+	requestEnd  core.Index
+	requestedAt core.Time
+	waiting     bool // it is in source.waiting
 
 	received  core.Index // the entries below have arrived
 	fragments [][]byte   // of the entry at received
@@ -119,15 +110,14 @@ func (r *Receiver) Silence(now core.Time, t *Transfer) core.Time {
 // Receive processes a piece from a peer.
 func (r *Receiver) Receive(now core.Time, from core.NodeID, m *core.Filled) {
 	src := r.source(from)
-	src.heardAt, src.streams = now, src.streams || m.Piece != 0
+	src.heardAt = now
 	if t := src.transfers[m.Stream]; t != nil && t.request == m.ID && m.ID != 0 {
 		r.accept(t, m)
 	}
-	size := sizeOf(m.Entries)
-	if m.Piece == 0 {
-		r.Limit.charge(now, size)
+	if m.Piece == 0 { // a refusal
 		return
 	}
+	size := sizeOf(m.Entries)
 	ack := &core.FillAck{Stream: m.Stream, Piece: m.Piece}
 	if t := src.transfers[m.Stream]; (t == nil || t.request != m.ID) && !m.Done {
 		ack.Cancel = m.ID
@@ -147,7 +137,7 @@ func (r *Receiver) accept(t *Transfer, m *core.Filled) {
 		return
 	}
 	t.Start = max(t.Start, m.Start)
-	entries := upTo(m.Entries, t.requestEnd) // an older release sends more
+	entries := m.Entries
 	if m.Partial {
 		t.fragments, t.received = append(t.fragments, entries[0].Data), m.Next
 		r.partial += len(entries[0].Data)
@@ -161,7 +151,7 @@ func (r *Receiver) accept(t *Transfer, m *core.Filled) {
 	size := sizeOf(entries)
 	t.entries, t.received = append(t.entries, entries...), min(m.Next, t.requestEnd+1)
 	t.buffered, r.buffered, r.disk.bytes = t.buffered+size, r.buffered+size, r.disk.bytes+size
-	if m.Piece == 0 || t.received > t.requestEnd {
+	if t.received > t.requestEnd {
 		r.closeRequest(t)
 	}
 	r.advance(t)
@@ -246,7 +236,7 @@ func (r *Receiver) window() int {
 	return max(r.Limit.burst(r.budget/2)/max(active, 1), 1)
 }
 
-// request sends the requests of the waiting transfers. A source that streams limits its pieces itself, so it gets all
+// request sends the requests of the waiting transfers. A source limits its pieces itself, so it gets all
 // requests at once, and many small streams cost no more round trips than one.
 func (r *Receiver) request(now core.Time, src *source) {
 	for ; len(src.waiting) > 0; src.waiting = src.waiting[1:] {
@@ -254,24 +244,15 @@ func (r *Receiver) request(now core.Time, src *source) {
 		if t.source != src || !t.waiting {
 			continue
 		}
-		size := r.Limit.burst(min(max(requestedMax/len(src.transfers), requestMin), pieceMax))
-		if !src.streams {
-			if src.requested+size > r.Limit.burst(requestedMax) && src.requested > 0 || !r.hasRoom(now) {
-				return
-			}
-			t.requestBytes, src.requested = size, src.requested+size
-		}
 		r.lastRequest++
 		t.waiting, t.request, t.requestEnd, t.requestedAt = false, r.lastRequest, t.through, now
-		r.out.send(src.node, &core.Fill{Stream: t.Stream, ID: t.request, From: t.received, BytesMax: size,
-			Through: t.through, Window: r.window()})
+		r.out.send(src.node, &core.Fill{Stream: t.Stream, ID: t.request, From: t.received, Through: t.through, Window: r.window()})
 	}
 	src.waiting = nil
 }
 
 func (r *Receiver) closeRequest(t *Transfer) {
-	t.source.requested -= t.requestBytes
-	t.request, t.requestBytes = 0, 0
+	t.request = 0
 	r.dropFragments(t)
 }
 

@@ -23,9 +23,10 @@ func startFetch(t *testing.T, r *Receiver, stream core.StreamID, through core.In
 	return f
 }
 
-// respond delivers a response as an older release sends it.
-func (f *fetch) respond(now core.Time, m *core.Filled) Actions {
-	m.Stream, m.ID = f.request.Stream, f.request.ID
+// stream delivers the next piece of the response.
+func (f *fetch) stream(now core.Time, m *core.Filled) Actions {
+	f.pieces++
+	m.Stream, m.ID, m.Piece = f.request.Stream, f.request.ID, f.pieces
 	f.Receive(now, 1, m)
 	a := f.Poll(now)
 	for _, request := range sent[*core.Fill](a) {
@@ -34,12 +35,6 @@ func (f *fetch) respond(now core.Time, m *core.Filled) Actions {
 		}
 	}
 	return a
-}
-
-func (f *fetch) stream(now core.Time, m *core.Filled) Actions {
-	f.pieces++
-	m.Piece = f.pieces
-	return f.respond(now, m)
 }
 
 func (f *fetch) written(now core.Time) Actions {
@@ -59,7 +54,7 @@ func fragment(e core.Entry, from, to int) *core.Filled {
 
 func TestSmallTransferIsOneRequestAndOneWrite(t *testing.T) {
 	f := startFetch(t, NewReceiver(8*mib), 7, 5)
-	expect(t, "request", *f.request, core.Fill{Stream: 7, ID: 1, From: 1, BytesMax: pieceMax, Through: 5, Window: 4 * mib})
+	expect(t, "request", *f.request, core.Fill{Stream: 7, ID: 1, From: 1, Through: 5, Window: 4 * mib})
 	a := f.stream(t0, piece(1, 4, 100))
 	expect(t, "acknowledgment", *only(t, "acks", sent[*core.FillAck](a)), core.FillAck{Stream: 7, Piece: 1, Window: 4 * mib})
 	expect(t, "other actions", len(a.Sends)+len(a.Writes), 1)
@@ -134,31 +129,12 @@ func TestInvalidPieceFailsTheTransfer(t *testing.T) {
 	}
 }
 
-func TestOlderSourceIsAskedForEachPiece(t *testing.T) {
-	f := startFetch(t, NewReceiver(8*mib), 7, 5)
-	a := f.respond(t0, piece(1, 4, 100))
-	expect(t, "messages and next index", []int{len(a.Sends), int(f.request.From)}, []int{1, 5})
-	a = f.respond(t0, piece(5, 9, 100))
-	expect(t, "messages", len(a.Sends), 0)
-	expect(t, "entries", only(t, "writes", a.Writes).Entries, entries(1, 5, 100))
-	f.written(t0)
-	expect(t, "next index", f.transfer.Next, 6)
-}
-
-func TestRequestsAreLimitedUntilTheSourceStreams(t *testing.T) {
-	for streams, want := range map[int][2]int{4: {4, pieceMax}, 8: {8, 128 * kib}, 100: {16, requestMin}} {
-		r := NewReceiver(8 * mib)
-		for id := range streams {
-			r.Start(NewTransfer(t0, core.StreamID(id)), 1, 5)
-		}
-		requests := sent[*core.Fill](r.Poll(t0))
-		expect(t, "requests and their size", [2]int{len(requests), requests[0].BytesMax}, want)
-		f := &fetch{Receiver: r, request: requests[0]}
-		more := min(streams-want[0], 1)
-		expect(t, "requests after a response", len(sent[*core.Fill](f.respond(t0, piece(1, 5, 100)))), more)
-		f.request = requests[1]
-		expect(t, "requests after a streamed piece", len(sent[*core.Fill](f.stream(t0, piece(1, 1, 100)))), streams-want[0]-more)
+func TestAllStreamsAreRequestedAtOnce(t *testing.T) {
+	r := NewReceiver(8 * mib)
+	for id := range core.StreamID(100) {
+		r.Start(NewTransfer(t0, id), 1, 5)
 	}
+	expect(t, "requests", len(sent[*core.Fill](r.Poll(t0))), 100)
 }
 
 func TestAcknowledgmentsWaitForTheDisk(t *testing.T) {
@@ -169,25 +145,21 @@ func TestAcknowledgmentsWaitForTheDisk(t *testing.T) {
 	f.Receive(t0, 1, &core.Filled{Stream: 9, Piece: 77})
 	expect(t, "ack of an append", sent[*core.FillAck](f.Poll(t0)), []*core.FillAck{{Stream: 9, Piece: 77, Window: budgetMin / 2}})
 	f.Start(NewTransfer(t0, 8), 2, 5)
-	expect(t, "requests to an unknown source", len(f.Poll(t0).Sends), 0)
+	expect(t, "window of a second source", only(t, "requests", sent[*core.Fill](f.Poll(t0))).Window, budgetMin/4)
 	a := f.written(t0 + 5*ms)
 	expect(t, "ack after the write", sent[*core.FillAck](a), []*core.FillAck{{Stream: 7, Piece: 2, Delay: 5 * ms, Window: budgetMin / 4}})
-	only(t, "requests", sent[*core.Fill](a))
 }
 
 func TestReceiverKeepsItsRateLimit(t *testing.T) {
 	r := NewReceiver(8 * mib)
 	r.Limit.BytesPerSecond = 4000
 	f := startFetch(t, r, 7, 100)
-	expect(t, "sizes", []int{f.request.BytesMax, f.request.Window}, []int{1001, 1001})
-	r.Start(NewTransfer(t0, 8), 1, 5)
-	expect(t, "a second request", len(r.Poll(t0).Sends), 0)
-	a, due := f.respond(t0, piece(1, 1, 120)), t0+30*ms-rateSlack
-	expect(t, "after a single piece", []core.Time{core.Time(len(a.Sends)), a.WakeAt}, []core.Time{0, due})
-	f.request = only(t, "requests", sent[*core.Fill](r.Poll(due)))
-	only(t, "acks", sent[*core.FillAck](f.stream(due, piece(1, 1, 120))))
-	expect(t, "acks above the limit", len(sent[*core.FillAck](f.stream(due, piece(2, 2, 120)))), 0)
-	only(t, "acks", sent[*core.FillAck](r.Poll(due+30*ms)))
+	expect(t, "window", f.request.Window, 1001)
+	only(t, "acks", sent[*core.FillAck](f.stream(t0, piece(1, 1, 120))))
+	a, due := f.stream(t0, piece(2, 2, 120)), t0+30*ms-rateSlack
+	expect(t, "acks above the limit", len(sent[*core.FillAck](a)), 0)
+	expect(t, "pause", a.WakeAt, due)
+	only(t, "acks", sent[*core.FillAck](r.Poll(due)))
 }
 
 func TestStoppedTransferIsCanceledAndResumed(t *testing.T) {
@@ -236,7 +208,7 @@ func TestDisconnectionFailsOnlyThatSource(t *testing.T) {
 	f.Disconnected(1)
 	a := f.Poll(t0)
 	expect(t, "failed", a.Failed, []*Transfer{second, f.transfer})
-	expect(t, "messages and the other transfer", []any{len(a.Sends), a.Sends[0].To, other.Running()}, []any{2, core.NodeID(2), true})
+	expect(t, "messages and the other transfer", []any{len(a.Sends), a.Sends[0].To, other.Running()}, []any{1, core.NodeID(2), true})
 	expect(t, "sources", only(t, "sources", f.sources).node, 2)
 }
 
@@ -272,7 +244,6 @@ func TestWritesAreBatched(t *testing.T) {
 func TestBatchesOfManyStreamsAreBounded(t *testing.T) {
 	for size, want := range map[int]int{100: batchWritesMax, 64 * kib: batchMax / (64 * kib)} {
 		r := NewReceiver(1 << 30)
-		r.Receive(t0, 1, &core.Filled{Piece: 1})
 		for id := range core.StreamID(300) {
 			r.Start(NewTransfer(t0, id), 1, 1)
 		}

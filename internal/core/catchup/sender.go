@@ -6,13 +6,8 @@ import (
 	"trine/internal/core"
 )
 
-const (
-	// singleMax limits the piece for a request of an older release.
-	singleMax = 1 << 20
-
-	// forgetAfter is how long the measurements of an unused link remain valid.
-	forgetAfter = 10 * core.Second
-)
+// forgetAfter is how long the measurements of an unused link remain valid.
+const forgetAfter = 10 * core.Second
 
 // Sender serves the requests of other nodes' receivers. It also paces the appends with which the leaders on this node
 // bring lagging followers up to date. Call Poll after any other method that changes it.
@@ -21,22 +16,15 @@ type Sender struct {
 
 	budget    int
 	peers     []*destination
-	singles   []single
 	reads     map[uint64]pendingRead
 	lastRead  uint64
 	lastPiece uint64
 	out       Actions // for the next poll
 }
 
-// single is a request that is answered with one piece of whole entries.
-type single struct {
-	to      *destination
-	request core.Fill
-}
-
-// pendingRead is a read for a range, or else for a single piece.
+// pendingRead is a read for a range.
 type pendingRead struct {
-	single
+	to       *destination
 	outgoing *outgoing
 }
 
@@ -59,10 +47,6 @@ func (s *Sender) Bytes() (bytes int) {
 // Request accepts a peer's request. It replaces the peer's earlier request for a range of the same stream.
 func (s *Sender) Request(now core.Time, from core.NodeID, m *core.Fill) {
 	d := s.activate(now, from)
-	if m.Through == 0 {
-		s.singles = append(s.singles, single{d, *m})
-		return
-	}
 	if old := d.byStream[m.Stream]; old != nil {
 		d.remove(old)
 	}
@@ -72,22 +56,16 @@ func (s *Sender) Request(now core.Time, from core.NodeID, m *core.Fill) {
 
 // Loaded accepts the result of a read. Its Next is the index at which to continue, and its Done reports whether the
 // replica has no committed entries from there on.
-func (s *Sender) Loaded(now core.Time, id uint64, result *core.Filled) {
+func (s *Sender) Loaded(id uint64, result *core.Filled) {
 	r := s.reads[id]
 	delete(s.reads, id)
-	if !slices.Contains(s.peers, r.to) {
+	o := r.outgoing
+	if !slices.Contains(s.peers, r.to) || r.to.byStream[o.stream] != o {
 		return
 	}
-	switch o := r.outgoing; {
-	case o == nil:
-		s.Limit.charge(now, sizeOf(result.Entries)-r.request.BytesMax)
-		result.Stream, result.ID = r.request.Stream, r.request.ID
-		s.out.send(r.to.node, result)
-	case r.to.byStream[o.stream] == o:
-		if kind := o.loaded(result); kind != core.OK {
-			r.to.remove(o)
-			s.out.send(r.to.node, &core.Filled{Stream: o.stream, ID: o.request, Kind: kind})
-		}
+	if kind := o.loaded(result); kind != core.OK {
+		r.to.remove(o)
+		s.out.send(r.to.node, &core.Filled{Stream: o.stream, ID: o.request, Kind: kind})
 	}
 }
 
@@ -104,7 +82,7 @@ func (s *Sender) Acked(now core.Time, from core.NodeID, m *core.FillAck, live bo
 	d.acked(now, m, live, s.share())
 }
 
-// Append queues a message from a stream's leader to a follower that supports acknowledgments. If divisible is set, the
+// Append queues a message from a stream's leader to a follower. If divisible is set, the
 // entries of the message may be sent in several appends.
 func (s *Sender) Append(now core.Time, to core.NodeID, m *core.Replicate, divisible bool) {
 	d := s.activate(now, to)
@@ -133,17 +111,10 @@ func (s *Sender) Queued(to core.NodeID, stream core.StreamID) bool {
 // Disconnected discards all work for a peer whose connections have ended.
 func (s *Sender) Disconnected(node core.NodeID) {
 	s.peers = slices.DeleteFunc(s.peers, func(d *destination) bool { return d.node == node })
-	s.singles = slices.DeleteFunc(s.singles, func(x single) bool { return x.to.node == node })
 }
 
 // Poll returns the actions that are due.
 func (s *Sender) Poll(now core.Time) Actions {
-	for ; len(s.singles) > 0 && s.withinLimit(now); s.singles = s.singles[1:] {
-		x := s.singles[0]
-		x.request.BytesMax = s.Limit.burst(min(max(x.request.BytesMax, 1), singleMax))
-		s.Limit.charge(now, x.request.BytesMax)
-		s.read(pendingRead{single: x}, Read{Stream: x.request.Stream, From: x.request.From, BytesMax: x.request.BytesMax})
-	}
 	// A peer that was served moves to the end of the list, so that all peers share the rate limit.
 	for i := 0; i < len(s.peers); {
 		d := s.peers[i]
@@ -210,14 +181,10 @@ func (s *Sender) readAhead(d *destination) {
 			continue
 		}
 		o.reading, o.firstMax = true, r.FirstMax
-		s.read(pendingRead{single{to: d}, o}, r)
+		s.lastRead++
+		r.ID, s.reads[s.lastRead] = s.lastRead, pendingRead{d, o}
+		s.out.Reads = append(s.out.Reads, r)
 	}
-}
-
-func (s *Sender) read(p pendingRead, r Read) {
-	s.lastRead++
-	r.ID, s.reads[s.lastRead] = s.lastRead, p
-	s.out.Reads = append(s.out.Reads, r)
 }
 
 // share returns how much each peer may have in flight, and also how much may be read ahead for it.

@@ -20,7 +20,7 @@ func serve(t *testing.T, through core.Index, result *core.Filled) *Sender {
 	request(s, 1, 7, through)
 	r := only(t, "reads", s.Poll(t0).Reads)
 	expect(t, "read", r, Read{ID: 1, Stream: 7, From: 1, BytesMax: 4 * chunk})
-	s.Loaded(t0, r.ID, result)
+	s.Loaded(r.ID, result)
 	return s
 }
 
@@ -45,7 +45,7 @@ func TestRangeIsReadUntilItsLastIndex(t *testing.T) {
 	r := only(t, "reads", a.Reads)
 	expect(t, "next index", r.From, 3)
 	expect(t, "while reading", s.Poll(t0), Actions{})
-	s.Loaded(t0, r.ID, piece(9, 9, 100)) // entry 3 has been compacted
+	s.Loaded(r.ID, piece(9, 9, 100)) // entry 3 has been compacted
 	expect(t, "end", sent[*core.Filled](s.Poll(t0)), []*core.Filled{{Stream: 7, ID: 107, Piece: 2, Next: 4, Done: true}})
 }
 
@@ -127,19 +127,18 @@ func TestReadAheadIsBounded(t *testing.T) {
 	reads := s.Poll(t0).Reads
 	expect(t, "reads", len(reads), frontRanges)
 	expect(t, "read of a waiting range", reads[1], Read{ID: 2, Stream: 1, From: 1, BytesMax: chunk, FirstMax: chunk})
-	s.Loaded(t0, 2, &core.Filled{Kind: core.TooLarge})
-	s.Loaded(t0, 3, piece(1, 1, chunk+core.EntryOverhead))
-	s.Loaded(t0, 4, piece(1, 1, chunk+core.EntryOverhead+1))
-	s.Loaded(t0, 5, &core.Filled{Next: 5000})
+	s.Loaded(2, &core.Filled{Kind: core.TooLarge})
+	s.Loaded(3, piece(1, 1, chunk+core.EntryOverhead))
+	s.Loaded(4, piece(1, 1, chunk+core.EntryOverhead+1))
+	s.Loaded(5, &core.Filled{Next: 5000})
 	expect(t, "while the first range is read", s.Poll(t0), Actions{})
 	expect(t, "bytes", s.Bytes(), chunk+core.EntryOverhead)
-	s.Loaded(t0, 1, &core.Filled{Kind: core.NotLeader})
+	s.Loaded(1, &core.Filled{Kind: core.NotLeader})
 	expect(t, "read of the large entry", s.Poll(t0).Reads[0], Read{ID: 9, Stream: 1, From: 1, BytesMax: 4 * chunk})
 }
 
 func TestPeersShareTheBudget(t *testing.T) {
 	s := NewSender(0)
-	s.Request(t0, 3, &core.Fill{Stream: 7}) // a single piece needs no share
 	request(s, 1, 7, 1000)
 	request(s, 2, 7, 1000)
 	expect(t, "size of a read", s.Poll(t0).Reads[1].BytesMax, budgetMin/2/2/4)
@@ -166,7 +165,7 @@ func TestRangesTakeTurns(t *testing.T) {
 	request(s, 1, 8, 1000)
 	s.Poll(t0)
 	expect(t, "first range during its read", s.peers[0].ranges[0].stream, 7)
-	s.Loaded(t0, 2, piece(2, 2, mib/2))
+	s.Loaded(2, piece(2, 2, mib/2))
 	expect(t, "reads after the turn", len(s.Poll(t0).Reads), 0)
 }
 
@@ -187,7 +186,7 @@ func TestRangeEndsWhenCanceledReplacedOrDisconnected(t *testing.T) {
 			request(s, 1, 8, 5)
 			s.Poll(t0)
 			c.event(s)
-			s.Loaded(t0, 1, result)
+			s.Loaded(1, result)
 			expect(t, name, len(s.Poll(t0).Sends), c.pieces)
 		}
 	}
@@ -199,34 +198,13 @@ func TestRangeEndsWhenCanceledReplacedOrDisconnected(t *testing.T) {
 	expect(t, "order", []core.StreamID{reads[0].Stream, reads[1].Stream, reads[2].Stream}, []core.StreamID{7, 9, 8})
 }
 
-func TestOlderReceiverGetsOnePieceOfWholeEntries(t *testing.T) {
-	for asked, want := range map[int]int{0: 1, 1000: 1000, 8 * mib: singleMax} {
-		s := NewSender(0)
-		s.Request(t0, 1, &core.Fill{Stream: 7, ID: 3, From: 4, BytesMax: asked})
-		expect(t, "reads", s.Poll(t0).Reads, []Read{{ID: 1, Stream: 7, From: 4, BytesMax: want}})
-		s.Loaded(t0, 1, piece(4, 4, mib))
-		expect(t, "actions", s.Poll(t0), Actions{Sends: []Send{{1, &core.Filled{Stream: 7, ID: 3, Entries: entries(4, 4, mib), Next: 5}}}})
-	}
-}
-
 func TestSenderKeepsItsRateLimit(t *testing.T) {
 	s := NewSender(0)
-	s.Limit.BytesPerSecond = 100_000
-	for node := range core.NodeID(3) {
-		s.Request(t0, node, &core.Fill{Stream: core.StreamID(node), BytesMax: 10_000})
-	}
-	a := s.Poll(t0)
-	expect(t, "reads and pause", []core.Time{core.Time(len(a.Reads)), a.WakeAt}, []core.Time{1, t0 + 100*ms - rateSlack})
-	s.Loaded(t0, 1, piece(1, 1, 2000))
-	s.Disconnected(1)
-	expect(t, "after a smaller piece", only(t, "reads", s.Poll(t0+20*ms-rateSlack).Reads).Stream, 2)
-
-	s = NewSender(0)
 	s.Limit.BytesPerSecond = 4000
 	request(s, 1, 7, 1000)
 	request(s, 2, 7, 1000)
 	for _, r := range s.Poll(t0).Reads {
-		s.Loaded(t0, r.ID, piece(1, 10, 1000))
+		s.Loaded(r.ID, piece(1, 10, 1000))
 	}
 	for i, want := range []core.NodeID{1, 2, 1} {
 		expect(t, "peer", only(t, "pieces", s.Poll(t0+core.Time(i)*250*ms).Sends).To, want)

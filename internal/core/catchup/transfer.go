@@ -124,8 +124,8 @@ func (r *Repair) Source(candidates int) int { return int(r.attempts) % candidate
 // Failed records that the source was of no use, so that the next one is tried.
 func (r *Repair) Failed() { r.attempts++ }
 
-// TimedOut reports whether the source has been silent for too long. Each timeout doubles the next one, because an
-// older release sends an entry in one piece, however large the entry and however slow the link.
+// TimedOut reports whether the source has been silent for too long. Each timeout doubles the next one, so that a
+// repair also succeeds if all sources are slow.
 func (r *Repair) TimedOut(silence core.Time) bool {
 	if silence <= repairTimeout<<r.doublings {
 		return false

@@ -103,7 +103,7 @@ func TestOnlyAnOutboxBatchOfAQueueGetsTheLeadersTime(t *testing.T) {
 
 func TestCopiedBatchLosesItsSessionAndWaitsForItsCommit(t *testing.T) {
 	f := newFixture(t, mirror)
-	f.r.Role, f.Meta.Version = core.RoleFollowing, core.LinksVersion
+	f.r.Role = core.RoleFollowing
 	f.submit(session, 0, core.Append{Copied: &core.Copied{RoleRevision: f.r.RoleRevision, SourceEpoch: 5}})
 	f.expect("uncommitted")
 	f.base.Commit()
@@ -121,12 +121,10 @@ func TestOutboxDoesNotWaitBehindParkedBatches(t *testing.T) {
 	f.expect("results", core.NoLeader)
 }
 
-func TestInvalidTrackingRequestIsRefused(t *testing.T) {
+func TestTrackingQuerySucceedsOnAFullDisk(t *testing.T) {
 	f := newFixture(t, mirror)
 	done := func(_ core.Tracking, err error) { f.Appended(0, core.Appended{}, err) }
 	f.base.FillDisk()
 	f.a.TrackLocal(&core.TrackRequest{Stream: f.r.ID, All: true}, done)
-	f.Meta.Version = core.TrackingVersion - 1
-	f.a.Track(&core.TrackRequest{Stream: f.r.ID, All: true}, done)
-	f.expect("query on a full disk, and in an old cluster", 0, core.NeedsVersion("", 0).Kind)
+	f.expect("query on a full disk", 0)
 }

@@ -232,7 +232,7 @@ func (a *Appender) appendOwn(r *Replica, m *core.Enter, h *record.Header, x *ack
 	if verdict == stream.NotBegun { // its sender asks whether the transaction may begin, and tries again
 		return r.Fail("append", core.NotBegun, ""), nil
 	}
-	// Messages expire by the leader's time. A node of an earlier release uses its system clock, which may be wrong.
+	// Messages expire by the leader's time. The sender's clock may differ from it.
 	adjustable := r.Queue != nil && fromOutbox(h) && r.Loop.Now.Doubt() != core.ClockUnknown
 	if d := r.Loop.Now.Wall - h.First; adjustable && (d < -peers.ClockTolerance || d > peers.ClockTolerance) {
 		if err := a.coder.Shift(m.Batch, d); err != nil {

@@ -403,14 +403,10 @@ func TestOnlyLastingRefusalsApplyToEachBatch(t *testing.T) {
 	}
 }
 
-func TestCopiedBatchNeedsItsVersionAndWaitsBehindParkedOnes(t *testing.T) {
+func TestCopiedBatchWaitsBehindParkedOnes(t *testing.T) {
 	f := newFixture(t, core.Definition{Policy: core.Majority(3)})
 	f.r.Role = core.RoleFollowing
 	copied := &core.Copied{RoleRevision: f.r.RoleRevision}
-	f.Meta.Version = core.LinksVersion - 1
-	f.submit(7, 0, core.Append{Copied: copied})
-	f.expect("old cluster", core.KindOf(core.NeedsVersion("", 1)))
-	f.Meta.Version++
 	f.base.Log.Refusal, f.base.Log.State.Leads, f.base.Log.State.Leader = &core.Error{Kind: core.NoLeader}, false, 0
 	serve := func() {
 		f.a.Serve(step.Caller{Node: 2, Process: 2}, &core.Enter{Stream: f.r.ID, Batch: shardtest.Batch(7, 0, 1, "m"), Copied: copied})
@@ -451,7 +447,6 @@ func TestProducerQueryNeedsASteadyLeaderAndItsZones(t *testing.T) {
 	f.expect("only offsets", 0, 0)
 	commit(core.Tracking{Producers: []core.Tracked{{Name: "p", Value: 5}}})
 	f.expect("a producer", 1, core.Refused)
-	f.Meta.Version = core.TrackingVersion
 	f.a.Track(&core.TrackRequest{Stream: f.Define(mirror, 2, 3).ID, All: true}, nil)
 	equal(t, "forwarded to", shardtest.Only[core.TrackRequest](f.Node).To, 2)
 }

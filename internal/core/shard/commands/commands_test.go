@@ -24,6 +24,15 @@ func newFixture(t *testing.T) *fixture {
 	return f
 }
 
+// newFixtureAt returns a fixture with empty metadata of a cluster version.
+func newFixtureAt(t *testing.T, version int) *fixture {
+	f := newFixture(t)
+	f.Meta.Catalog = catalog.New(1, f.Meta.Catalog.Voters())
+	f.Apply(catalog.Raise(core.Raise{To: version}))
+	f.Meta.Version = version
+	return f
+}
+
 func (f *fixture) done(err error)                 { f.results = append(f.results, core.KindOf(err)) }
 func (f *fixture) put(_ core.Revision, err error) { f.done(err) }
 
@@ -99,38 +108,30 @@ func TestStreamIsReturnedWithItsRaftLeader(t *testing.T) {
 	equal(t, "results", got, "[2 true 2 true]")
 }
 
-func TestCommandsThatOlderNodesCannotApplyAreRefused(t *testing.T) {
+func TestEachRequestIsProposedInTheOldestVersion(t *testing.T) {
 	zoned := core.Mirror(2, core.FlushEach).WithMinZones(2)
 	put := func(c core.Change) func(*fixture) { return func(f *fixture) { f.x.Put([]core.Change{c}, f.put) } }
 	operate := func(o core.Operation) func(*fixture) { return func(f *fixture) { f.x.Operate(&o, f.done) } }
-	for name, tt := range map[string]struct {
-		version int
-		request func(*fixture)
-	}{
-		"rename":  {2, put(core.Change{Stream: "a", To: "b"})},
-		"zones":   {core.ZonesVersion, put(core.Change{Define: &core.Definition{Policy: zoned}})},
-		"link":    {core.LinksVersion, put(core.Change{Define: &core.Definition{Role: core.RoleFollowing}})},
-		"options": {core.QueueTrackingVersion, put(core.Change{Define: &core.Definition{Queue: &core.QueueSettings{QueueOptions: core.QueueOptions{TrackReturns: true}}}})},
-		"tiering": {core.TierVersion, put(core.Change{Define: &core.Definition{Keep: core.Keep{Tier: core.Tiering{Upload: true}}}})},
-		"timeout": {catalog.TimeoutVersion, operate(core.Operation{FailureTimeoutMs: 2000})},
-		"repair":  {core.RepairVersion, operate(core.Operation{RepairAfterMs: new(int64(0))})},
-		"drain":   {2, operate(core.Operation{Drain: &core.Draining{Node: 2}})},
-		"remove":  {2, operate(core.Operation{Remove: &core.Removal{Node: 2}})},
+	for name, request := range map[string]func(*fixture){
+		"rename":  put(core.Change{Stream: "a", To: "b"}),
+		"zones":   put(core.Change{Define: &core.Definition{Policy: zoned}}),
+		"link":    put(core.Change{Define: &core.Definition{Role: core.RoleFollowing}}),
+		"options": put(core.Change{Define: &core.Definition{Queue: &core.QueueSettings{QueueOptions: core.QueueOptions{TrackReturns: true}}}}),
+		"tiering": put(core.Change{Define: &core.Definition{Keep: core.Keep{Tier: core.Tiering{Upload: true}}}}),
+		"timeout": operate(core.Operation{FailureTimeoutMs: 2000}),
+		"repair":  operate(core.Operation{RepairAfterMs: new(int64(0))}),
+		"drain":   operate(core.Operation{Drain: &core.Draining{Node: 2}}),
+		"remove":  operate(core.Operation{Remove: &core.Removal{Node: 2}}),
 	} {
-		for _, version := range []int{tt.version - 1, tt.version} {
-			f := newFixture(t)
-			f.Meta.Catalog = catalog.New(1, f.Meta.Catalog.Voters())
-			f.Meta.Catalog.Knows(core.ClusterVersion)
-			f.Apply(catalog.Raise(core.Raise{To: version}))
-			tt.request(f)
-			equal(t, fmt.Sprint(name, " in version ", version), []int{len(f.Commands), len(f.results)},
-				map[bool]string{true: "[1 0]", false: "[0 1]"}[version == tt.version])
-		}
+		f := newFixtureAt(t, core.OldestVersion)
+		request(f)
+		equal(t, name+": commands", len(f.Commands), 1)
+		f.expect(name + ": results before the commit")
 	}
 }
 
 func TestChangeToMajorityCannotWeakenTheMinimumInAnyVersion(t *testing.T) {
-	for _, version := range []int{15, core.ClusterVersion} {
+	for _, version := range []int{core.OldestVersion, core.ClusterVersion} {
 		for _, tt := range []struct {
 			minimum, replicas int
 			copied            bool
@@ -142,10 +143,7 @@ func TestChangeToMajorityCannotWeakenTheMinimumInAnyVersion(t *testing.T) {
 			{2, 5, false, core.OK},
 			{3, 5, true, core.OK},
 		} {
-			f := newFixture(t)
-			f.Meta.Catalog = catalog.New(1, f.Meta.Catalog.Voters())
-			f.Meta.Catalog.Knows(core.ClusterVersion)
-			f.Apply(catalog.Raise(core.Raise{To: version}))
+			f := newFixtureAt(t, version)
 			for n := range core.NodeID(3) {
 				f.Apply(catalog.RegisterRun(shardtest.Process(n+1), catalog.Registration{Newest: core.ClusterVersion}))
 			}
@@ -197,13 +195,11 @@ func TestVersionIsRaisedOnlyIfAllNodesSupportIt(t *testing.T) {
 }
 
 func TestOldNodePreventsOnlyAHigherVersion(t *testing.T) {
-	f := newFixture(t)
-	f.Meta.Catalog = catalog.New(1, f.Meta.Catalog.Voters())
-	f.Meta.Catalog.Knows(core.ClusterVersion)
-	f.Apply(catalog.Register(f.Self, catalog.Registration{}))
-	f.x.Operate(&core.Operation{Raise: &core.Raise{To: 2}}, f.done)
+	f := newFixtureAt(t, core.OldestVersion)
+	f.Apply(catalog.RegisterRun(f.Self, catalog.Registration{Newest: core.OldestVersion}))
+	f.x.Operate(&core.Operation{Raise: &core.Raise{To: core.ClusterVersion}}, f.done)
 	f.expect("unsupported", core.Unavailable)
-	f.x.Operate(&core.Operation{Raise: &core.Raise{To: 1}}, f.done)
+	f.x.Operate(&core.Operation{Raise: &core.Raise{To: core.OldestVersion}}, f.done)
 	equal(t, "commands for the current version", len(f.Commands), 1)
 }
 

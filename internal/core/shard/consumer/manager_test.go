@@ -305,16 +305,13 @@ func TestLocalLeaderIsCalledDirectly(t *testing.T) {
 	f.expect("events", "local attach", "local credit true", "local attach", "local credit true", "local settle", "local detach", "settled ok", ended(core.Shut))
 }
 
-func TestOldClusterGetsOnlyVerdictsThatItKnows(t *testing.T) {
-	for version, want := range map[int][]core.Outcome{core.QueueTrackingVersion - 1: {core.Release, core.Reject}, core.QueueTrackingVersion: {core.Requeue, core.RejectFailed}} {
-		f := registered(t, core.QueueSettings{}, core.Attach{})
-		f.Meta.Version = version
-		f.settle(0, core.Requeue)
-		f.settle(1, core.RejectFailed)
-		f.box.Flush()
-		s := shardtest.Only[core.SettleAsk](f.Node).Body.Settles
-		equal(t, "outcomes", []core.Outcome{s[0].Verdicts[0].Outcome, s[1].Verdicts[0].Outcome}, want)
-	}
+func TestOutcomesReachTheLeaderUnchanged(t *testing.T) {
+	f := registered(t, core.QueueSettings{}, core.Attach{})
+	f.settle(0, core.Requeue)
+	f.settle(1, core.RejectFailed)
+	f.box.Flush()
+	s := shardtest.Only[core.SettleAsk](f.Node).Body.Settles
+	equal(t, "outcomes", []core.Outcome{s[0].Verdicts[0].Outcome, s[1].Verdicts[0].Outcome}, []core.Outcome{core.Requeue, core.RejectFailed})
 }
 
 func TestConsumerLearnsWhyItsQueueWasDeleted(t *testing.T) {

@@ -172,8 +172,8 @@ func TestDeliveryNeedsTheLeaseAndStopsDuringATransfer(t *testing.T) {
 func TestOnlyLocalConsumersGetUnflushedMessages(t *testing.T) {
 	f := newFixture(t, single, core.QueueSettings{})
 	f.attach(1, core.AttachAsk{})
-	f.base.Add("first") // raises the ceiling
-	f.dispatch("before the ceiling is applied")
+	f.base.Add("first") // causes a reservation
+	f.dispatch("before the reservation is applied")
 	f.base.ApplyAll()
 	f.dispatch("before it is flushed")
 	f.expect("after it is flushed", "1:first")

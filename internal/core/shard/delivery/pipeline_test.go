@@ -59,7 +59,7 @@ func TestOnlyRemoteDeliveriesCountAsRemoteConsumers(t *testing.T) {
 	f.base.Add("a")
 	f.d.Dispatch(f.r)
 	f.base.ApplyAll()
-	f.dispatch("before the ceiling is flushed")
+	f.dispatch("before the reservation is flushed")
 	f.d.Credit(&core.CreditAsk{Credit: core.Credit{Stream: f.r.ID, Consumer: 1, Drain: true}, Incarnation: 1})
 	f.attach(2, core.AttachAsk{})
 	f.d.Credit(&core.CreditAsk{Credit: core.Credit{Stream: f.r.ID, Consumer: 1, Drain: true}, Incarnation: 2})
@@ -134,19 +134,16 @@ func TestRequestsGoToTheLeaderOnAnotherNode(t *testing.T) {
 	equal(t, "requests", len(shardtest.Sent[*core.Request](f.Take())), 3)
 }
 
-func TestRestoreNeedsItsVersionAndAnOwnedQueue(t *testing.T) {
+func TestRestoreNeedsAnOwnedQueue(t *testing.T) {
 	f := newFixture(t, mirror, core.QueueSettings{})
-	adopt := func(version int, restore bool) (kind core.Kind) {
-		f.Meta.Version, kind = version, core.Shut
+	adopt := func(restore bool) (kind core.Kind) {
+		kind = core.Shut
 		f.d.Adopt(&core.Adoption{Stream: f.r.ID, Restore: restore}, func(err error) { kind = core.KindOf(err) })
 		return kind
 	}
-	const current = core.ForwardProgressVersion
-	old := core.KindOf(core.NeedsVersion("", 1))
-	equal(t, "versions", []core.Kind{adopt(core.LinksVersion-1, false), adopt(core.LinksVersion, false), adopt(current-1, true), adopt(current, true)},
-		[]core.Kind{old, core.NotWritable, old, core.NotWritable})
+	equal(t, "not owned", []core.Kind{adopt(false), adopt(true)}, []core.Kind{core.NotWritable, core.NotWritable})
 	f.r.Def.Owner.Node = 1
-	equal(t, "owned", []core.Kind{adopt(current, false), adopt(current, true)}, []core.Kind{core.NotWritable, core.OK})
+	equal(t, "owned", []core.Kind{adopt(false), adopt(true)}, []core.Kind{core.NotWritable, core.OK})
 	f.r.Sealing = true
 	f.d.Adopt(&core.Adoption{Stream: f.r.ID, Restore: true}, func(err error) { f.event(core.KindOf(err)) })
 	f.d.AdoptLocal(&core.Adoption{Stream: f.r.ID, Restore: true}, func(err *core.Error) { f.event(core.KindOf(err.OrNil())) })
@@ -241,17 +238,15 @@ func TestOneLoadFetchesTheRecordsOfAllWaitingDeliveries(t *testing.T) {
 	equal(t, "records of all but the last batch, which is in memory", len(f.Take().Loads[0].Records), (batches-1)*size/2)
 }
 
-func TestAdoptedProgressOfDeadLettersNeedsItsVersion(t *testing.T) {
-	for version, want := range map[int]int{core.ForwardProgressVersion - 1: 0, core.ForwardProgressVersion: 1} {
-		f := newFixture(t, mirror, core.QueueSettings{ForwardTo: []byte("x"), ForwardRetry: true})
-		f.base.Add("a")
-		f.r.Role, f.Meta.Version = core.RoleFollowing, version
-		f.d.Suspend(f.r)
-		f.base.Commit()
-		state := core.QueueState{Known: 1, Unsettled: make([]core.OffsetRange, 1), GivenUp: []core.CountedRange{{Count: 1}},
-			Progress: []core.ForwardProgress{{Progress: []byte{1}}}}
-		f.d.Adopt(&core.Adoption{Stream: f.r.ID, RoleRevision: f.r.RoleRevision, State: state}, func(error) {})
-		f.base.Commit()
-		equal(t, fmt.Sprint("progress in version ", version), len(f.r.Queue.State().Progress), want)
-	}
+func TestProgressOfDeadLettersIsAdopted(t *testing.T) {
+	f := newFixture(t, mirror, core.QueueSettings{ForwardTo: []byte("x"), ForwardRetry: true})
+	f.base.Add("a")
+	f.r.Role = core.RoleFollowing
+	f.d.Suspend(f.r)
+	f.base.Commit()
+	state := core.QueueState{Known: 1, Unsettled: make([]core.OffsetRange, 1), GivenUp: []core.CountedRange{{Count: 1}},
+		Progress: []core.ForwardProgress{{Progress: []byte{1}}}}
+	f.d.Adopt(&core.Adoption{Stream: f.r.ID, RoleRevision: f.r.RoleRevision, State: state}, func(error) {})
+	f.base.Commit()
+	equal(t, "progress", len(f.r.Queue.State().Progress), 1)
 }

@@ -18,5 +18,5 @@
 //   - In a cluster with one voter, the lease is always valid.
 //
 // For package propagation, a node reports a command to its proposer as soon as it has applied it. Heartbeats carry the
-// same index, also through a third node if a link is broken. Nodes before release 0.8.0 send only the heartbeats.
+// same index, also through a third node if a link is broken.
 package leases

@@ -138,7 +138,7 @@ func (k *Keeper) Renew(p *peers.Peer, b *core.BeatAnswer) (acquired bool) {
 		return false
 	}
 	a := lease.Answer{From: p.Node, Sent: b.Sent, Duration: cmp.Or(b.Duration, core.FailureTimeoutMin)}
-	k.horizon.Answered(p.Node, cmp.Or(b.Applied, k.reported[p.Node]), a.Sent+a.Duration) // earlier releases omit Applied
+	k.horizon.Answered(p.Node, b.Applied, a.Sent+a.Duration)
 	return k.holder.Renew(k.loop.Now.Mono, k.meta.Catalog.Voters(), a)
 }
 

@@ -211,7 +211,7 @@ func TestNextLogBeginsAfterTheCheckpoint(t *testing.T) {
 
 func TestForcedElectionWaitsForMembershipAndYieldsToALeader(t *testing.T) {
 	f := newFixture(t, core.Majority(3))
-	f.Meta.Node(2).Alive, f.Meta.Node(3).Alive, f.Meta.Version = false, false, core.LinksVersion
+	f.Meta.Node(2).Alive, f.Meta.Node(3).Alive = false, false
 	f.m.Force(&core.Elect{Stream: "s", Node: 1, Force: true}, func(error) {})
 	changes := catalog.GoesAlone(f.Meta.Catalog.ByName("s"), f.Self.Disk)
 	for i := range changes {

@@ -146,9 +146,7 @@ func TestInvalidRequestsAreRefusedAndBatchesPassedOn(t *testing.T) {
 	f.add(core.Append{Named: &core.NamedBatch{Producer: "p"}, Records: []core.Record{}})
 	f.add(core.Append{Records: slices.Repeat([]core.Record{{Value: make([]byte, 1<<20)}}, core.UnpackedBytesMax>>20)})
 	f.add(core.Append{Stream: 99, Batch: []byte{1}})
-	f.Meta.Version = core.TrackingVersion - 1
-	f.add(core.Append{Named: &core.NamedBatch{Producer: "p", Last: 2}})
-	f.expect("errors", core.NotExist, core.Invalid, core.Invalid, core.TooLarge, core.NeedsVersion("", 0).Kind)
+	f.expect("errors", core.NotExist, core.Invalid, core.Invalid, core.TooLarge)
 	equal(t, "calls", f.calls, "[submit]")
 }
 
@@ -394,7 +392,6 @@ func TestSizeLimitsOfRecordsDoNotApplyToAClientsBatch(t *testing.T) {
 	f.add(core.Append{Batch: make([]byte, core.PeerPayloadBytesMax+1)})
 	f.add(core.Append{Stream: 99, Copied: &core.Copied{}})
 	f.add(core.Append{Stream: 99, Records: slices.Repeat([]core.Record{{Value: make([]byte, 1<<20)}}, core.UnpackedBytesMax>>20)})
-	f.Meta.Version = core.TrackingVersion
 	f.add(core.Append{})
 	f.sent("one batch", "[2:-1<0]")
 	f.add(core.Append{Named: &core.NamedBatch{Producer: "p", Last: 2}})
@@ -464,8 +461,7 @@ func TestLossIsDetectedAfterABatchWithOnlyTheFirstSequenceNumber(t *testing.T) {
 
 func TestOversizedRequestNamesItsStream(t *testing.T) {
 	f := newFixture(t, log, 2, 3)
-	f.Meta.Version = 1
-	f.add(core.Append{Records: slices.Repeat([]core.Record{{Value: make([]byte, 1<<20)}}, core.EntryLimit(1)>>20+1)})
+	f.add(core.Append{Records: slices.Repeat([]core.Record{{Value: make([]byte, 1<<20)}}, core.EntryBytesMax>>20+1)})
 	err := core.AsError("", f.Take().Answers[0].Err)
 	equal(t, "kind of the error", err.Kind, core.TooLarge)
 	equal(t, "name in the error", err.Name, f.def.Name)

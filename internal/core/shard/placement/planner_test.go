@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/catalog"
+	"trine/internal/core/planner"
 	"trine/internal/core/replica"
 	"trine/internal/core/shard/local"
 	"trine/internal/core/shard/placement"
@@ -105,7 +106,7 @@ func (f *fixture) strand(streams int) (st *core.Stream) {
 	for range streams {
 		st = f.Define(core.Definition{Policy: core.Pair(3, 1, core.FlushEach)}, 2, 1, 3)
 		for _, d := range []core.DiskID{10, 30} {
-			f.Apply(catalog.InSync([]catalog.InSyncChange{{Stream: st.ID, Gen: st.Gen, Epoch: st.Epoch, Disk: d}}))
+			f.Apply(catalog.UpdateInSync([]catalog.InSyncChange{{Stream: st.ID, Gen: st.Gen, Epoch: st.Epoch, Disk: d}}))
 		}
 	}
 	f.Apply(catalog.Fence(shardtest.Process(2)))
@@ -431,5 +432,5 @@ func TestRequestedReplicasDoNotWaitForTheIdleInterval(t *testing.T) {
 	f.run(core.Second/2, "no such message")
 	f.join(2)
 	f.run(core.Second/2, "no such message")
-	equal(t, "replicas are still wanted", f.Meta.Catalog.WantsReplicas(), false)
+	equal(t, "replicas are still wanted", planner.WantsReplicas(f.Meta.Catalog.View()), false)
 }

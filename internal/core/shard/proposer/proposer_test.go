@@ -308,8 +308,8 @@ func TestEachCommandGetsItsOwnResultAndOnlyANewRelayGetsThemAgain(t *testing.T) 
 
 func TestCommandThatTheLogRefusesIsRepeatedUnlessItIsTooLarge(t *testing.T) {
 	f := newFixture(t, 1)
-	f.Meta.Version, f.Metadata.Log.Refusal = 1, &core.Error{}
-	f.propose(make([]byte, core.EntryLimit(1)))
+	f.Metadata.Log.Refusal = &core.Error{}
+	f.propose(make([]byte, core.EntryBytesMax))
 	f.propose(nil)
 	f.expect("results", core.TooLarge)
 	f.Metadata.Log.Refusal = nil

@@ -75,7 +75,6 @@ func TestLeaderWithoutALeaseDoesNotAskItsFrontEnd(t *testing.T) {
 
 func TestQuestionIsSentOnceOrRefused(t *testing.T) {
 	f := newFixture(t, 2, 1)
-	f.Node.Meta.Version = 3
 	f.ask(core.Question{})
 	shardtest.Only[core.Question](f.Node).Reply(&core.Answered{Body: []byte("ab")})
 	f.expect("answered", 2, core.OK)
@@ -89,9 +88,6 @@ func TestQuestionIsSentOnceOrRefused(t *testing.T) {
 	f.expect("deleted stream", 0, core.NotExist)
 	f.ask(core.Question{Body: make([]byte, core.QuestionMax+1)})
 	f.expect("too large", 0, core.TooLarge)
-	f.Node.Meta.Version = 2
-	f.ask(core.Question{Stream: 99})
-	f.expect("old cluster", 0, core.Unavailable)
 	f.Serve(step.Caller{Node: 3, Process: 3}, &core.Question{Stream: f.r.ID})
 	equal(t, "leader in a follower's response", shardtest.Sent[*core.Response](f.Take())[0].Err.Leader, 2)
 }

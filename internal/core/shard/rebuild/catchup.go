@@ -318,7 +318,7 @@ func (m *Manager) read(read catchup.Read) {
 		if r != nil && r.HasObjects {
 			result.Start = r.Start
 		}
-		m.sender.Loaded(m.Loop.Now.Mono, read.ID, result)
+		m.sender.Loaded(read.ID, result)
 	}
 	if r == nil || !r.Leads && r.CatchingUp() {
 		respond(&core.Filled{Kind: core.NotLeader})

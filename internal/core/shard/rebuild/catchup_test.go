@@ -36,7 +36,7 @@ func (f *fixture) complete(entries []core.Entry, start core.Offset) *installingL
 	log := &installingLog{Log: f.base.Log}
 	f.r.Log = log
 	_, request := f.fetches()
-	f.m.Receive(2, &core.Filled{Stream: f.r.ID, ID: request.ID, Entries: entries[request.From-1:], Next: core.Index(len(entries)) + 1, Start: start, Done: true})
+	f.m.Receive(2, &core.Filled{Stream: f.r.ID, ID: request.ID, Piece: 1, Entries: entries[request.From-1:], Next: core.Index(len(entries)) + 1, Start: start, Done: true})
 	f.Advance(core.Second / 2)
 	f.flush()
 	return log
@@ -44,16 +44,14 @@ func (f *fixture) complete(entries []core.Entry, start core.Offset) *installingL
 
 func TestCatchUpOmitsUploadedRecordsOnlyIfTheyCanBeReadLater(t *testing.T) {
 	for name, tt := range map[string]struct {
-		version int
 		discard bool
 		want    core.Offset
 	}{
-		"tiered":                {core.SafeMovesVersion, false, 4},
-		"old cluster":           {core.SafeMovesVersion - 1, false, 0},
-		"objects are discarded": {core.SafeMovesVersion, true, 0},
+		"tiered":                {false, 4},
+		"objects are discarded": {true, 0},
 	} {
 		f := newFixture(t, mirror, 2, 1, 3)
-		f.Meta.Version, f.r.Def.Keep.Tier.Discard = tt.version, tt.discard
+		f.r.Def.Keep.Tier.Discard = tt.discard
 		f.r.SetStart(1)
 		f.offer(3, 3)
 		equal(t, name, f.r.SurveyedStart(), tt.want)
@@ -96,13 +94,13 @@ func TestMemoryOfTheTransfersIncludesTheEntriesThatAreBeingSent(t *testing.T) {
 		f.base.Add(string(make([]byte, 32<<10)))
 	}
 	equal(t, "without transfers", f.m.Bytes(), 0)
-	f.m.Receive(2, &core.Fill{Stream: f.r.ID, ID: 1, From: 1, Through: f.r.Applied, Window: 1, BytesMax: 1 << 20})
+	f.m.Receive(2, &core.Fill{Stream: f.r.ID, ID: 1, From: 1, Through: f.r.Applied, Window: 1})
 	equal(t, "while the window is full", f.m.Bytes() > 0, true)
 }
 
 func TestSourceLoadsItsLastEntryIfThatHasLeftTheTail(t *testing.T) {
 	f := newFixture(t, mirror, 1, 2, 3)
 	f.base.DropTail()
-	f.m.Receive(2, &core.Fill{Stream: f.r.ID, ID: 1, From: f.r.Applied, BytesMax: 1 << 20})
+	f.m.Receive(2, &core.Fill{Stream: f.r.ID, ID: 1, From: f.r.Applied, Through: f.r.Applied, Window: 1 << 20})
 	equal(t, "loads", len(f.Take().Loads), 1)
 }

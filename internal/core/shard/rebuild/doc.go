@@ -22,7 +22,7 @@
 // A catch-up skips uploaded entries, unless the leader's disk has everything that the replica lacks. Each piece says
 // where the sender's disk begins, so a replica never mistakes released records for a gap in the log.
 //
-// From cluster version 10, appends of committed entries from the tail also use the window of package catchup, if the
+// Appends of committed entries from the tail also use the window of package catchup, if the
 // follower is not in sync or lags by at least a second. Otherwise, each stream would put up to 4 MiB in front of the live
 // traffic. These appends take precedence over other pieces, and the operator's rate limit does not apply to them.
 package rebuild

@@ -68,7 +68,7 @@ func (f *fixture) fetches() (list []string, last *core.Fill) {
 
 // supply answers a request with entries, and completes their writes.
 func (f *fixture) supply(from core.NodeID, request *core.Fill, entries ...core.Entry) {
-	f.m.Receive(from, &core.Filled{Stream: f.r.ID, ID: request.ID, Entries: entries, Next: entries[len(entries)-1].Index + 1, Done: true})
+	f.m.Receive(from, &core.Filled{Stream: f.r.ID, ID: request.ID, Piece: 1, Entries: entries, Next: entries[len(entries)-1].Index + 1, Done: true})
 	f.Advance(core.Second / 2)
 	f.flush()
 }
@@ -171,7 +171,7 @@ func TestCorruptReplicaIsASourceOnlyAsALastResort(t *testing.T) {
 			f.checkpoint(nil)
 		}
 		_ = f.r.Propose(core.Entry{Kind: core.EntryCleaned})
-		f.m.Receive(3, &core.Fill{Stream: f.r.ID, ID: 1, From: 1, BytesMax: 1 << 20})
+		f.m.Receive(3, &core.Fill{Stream: f.r.ID, ID: 1, From: 1, Through: f.r.Applied, Window: 1 << 20})
 		got := shardtest.Sent[*core.Filled](f.Take())[0]
 		equal(t, name, fmt.Sprint(got.Kind, len(got.Entries) == 1), fmt.Sprint(tt.want, tt.want == core.OK))
 	}
@@ -194,14 +194,15 @@ func TestSourceReadsFromDiskWhatHasLeftTheTail(t *testing.T) {
 		f := newFixture(t, mirror, 1, 2, 3)
 		f.base.Add("c")
 		f.base.DropTail()
-		f.m.Receive(2, &core.Fill{Stream: f.r.ID, ID: 1, From: 1, BytesMax: 1 << 20})
+		f.m.Receive(2, &core.Fill{Stream: f.r.ID, ID: 1, From: 1, Through: f.r.Applied, Window: 1 << 20})
 		if f.base.Add("d"); tt.trimmed {
 			f.base.DropTail()
 		}
 		f.Loop.Loaded(f.Take().Loads[0].ID, tt.found, tt.err)
 		got := "loads again"
-		if turn := f.Take(); len(turn.Loads) == 0 {
-			m := shardtest.Sent[*core.Filled](turn)[0]
+		turn := f.Take()
+		if pieces := shardtest.Sent[*core.Filled](turn); len(pieces) > 0 || len(turn.Loads) == 0 {
+			m := pieces[0]
 			got = fmt.Sprint(m.Kind, len(m.Entries), m.Next, m.Done)
 		}
 		equal(t, name, fmt.Sprint(got, f.r.Corrupt), fmt.Sprint(tt.want, tt.err == error(errCorrupt)))
@@ -217,9 +218,6 @@ func TestOnlyTheBacklogOfALaggingFollowerIsPaced(t *testing.T) {
 		return len(f.Take().Sends) == 1
 	}
 	equal(t, "current follower, and uncommitted entries", []bool{immediate(20, 2), immediate(30, 0)}, "[true true]")
-	f.Meta.Version = 9
-	equal(t, "old cluster", immediate(30, 1), true)
-	f.Meta.Version = 10
 	equal(t, "backlog", immediate(30, 1), false)
 	f.m.Send(f.r, &core.Replicate{Stream: f.r.ID, Type: core.RepHeartbeat, To: 30})
 	equal(t, "the heartbeat", len(f.Take().Sends), 1)

@@ -227,7 +227,7 @@ type backfill struct {
 	surveying bool
 	retryAt   core.Time
 	epoch     core.Epoch // in which the source was chosen
-	bytes     int64      // the size of the source's log; 0 if it runs an earlier release
+	bytes     int64      // the size of the source's log
 	lacking   int64      // see core.Rebuild.Lacking
 }
 

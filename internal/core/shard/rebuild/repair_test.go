@@ -144,7 +144,7 @@ func TestBackfillThatReachesNoFurtherBackIsDiscarded(t *testing.T) {
 	_, request := f.fetches()
 	f.m.Advance(f.r)
 	equal(t, "writes before the entries have arrived", len(f.flush()), 0)
-	f.m.Receive(2, &core.Filled{Stream: f.r.ID, ID: request.ID, Entries: []core.Entry{first}, Next: 2, Start: 2, Done: true})
+	f.m.Receive(2, &core.Filled{Stream: f.r.ID, ID: request.ID, Piece: 1, Entries: []core.Entry{first}, Next: 2, Start: 2, Done: true})
 	f.Advance(core.Second / 2)
 	f.flush()
 	equal(t, "needs a control step", f.r.NeedsControlStep(), true)
@@ -157,7 +157,7 @@ func TestSourceOfATieredStreamReportsItsFirstOffset(t *testing.T) {
 		f := newFixture(t, mirror, 1, 2, 3)
 		f.r.SetStart(1)
 		f.r.HasObjects = objects
-		f.m.Receive(3, &core.Fill{Stream: f.r.ID, ID: 1, From: 1, BytesMax: 1 << 20})
+		f.m.Receive(3, &core.Fill{Stream: f.r.ID, ID: 1, From: 1, Through: f.r.Applied, Window: 1 << 20})
 		equal(t, "start", shardtest.Sent[*core.Filled](f.Take())[0].Start, want)
 	}
 }

@@ -110,7 +110,7 @@ func TestCatchUpOfATieredReplicaPreparesEarly(t *testing.T) {
 func TestRepairIsProcessedAfterEachStep(t *testing.T) {
 	f, first, request := startedRepair(t)
 	equal(t, "marked by the last piece", f.marksReplica(func() {
-		f.m.Receive(2, &core.Filled{Stream: f.r.ID, ID: request.ID, Entries: []core.Entry{first}, Next: 2, Start: 1, Done: true})
+		f.m.Receive(2, &core.Filled{Stream: f.r.ID, ID: request.ID, Piece: 1, Entries: []core.Entry{first}, Next: 2, Start: 1, Done: true})
 		f.flush()
 	}), true)
 	equal(t, "progress", f.m.Progress(), []core.Rebuild{{Stream: f.r.ID, Reached: 2}})

@@ -76,9 +76,6 @@ func TestTrimIsAnsweredOnceItIsCommitted(t *testing.T) {
 	f.pause()
 	f.trim(core.Trim{})
 	equal(t, "paused", f.commit(), result(4, core.Unavailable))
-	f.Meta.Version = core.LinksVersion - 1
-	f.trim(core.Trim{Copied: true})
-	equal(t, "old cluster", f.commit(), result(-1, core.NeedsVersion("", 0).Kind))
 }
 
 func TestTrimIsRetriedUntilALeaderAppendsIt(t *testing.T) {
@@ -129,7 +126,6 @@ func TestManifestUpdateMustFitTheLog(t *testing.T) {
 		"follower":          {func(f *fixture, _ *core.ManifestUpdate) { f.r.StepDown() }, core.NotLeader},
 	} {
 		f := newFixture(t, core.Keep{})
-		f.Meta.Version = core.TierVersion
 		equal(t, "tiered before", f.r.Polled(&core.TierPoll{}), false)
 		f.update(&core.ManifestUpdate{Op: core.ManifestOpen, Directory: "d"}, 0)
 		f.commit()
@@ -233,9 +229,8 @@ func TestAbortedTransactionsAreForgottenOnceAllReplicasHaveCompactedThem(t *test
 		aborted        int64
 		before, during func(*fixture)
 	}{
-		"":              {8, func(f *fixture) { f.Meta.Version = 3 }, same},
+		"":              {8, same, same},
 		"too few":       {7, same, same},
-		"old cluster":   {8, func(f *fixture) { f.Meta.Version = 2 }, same},
 		"not compacted": {8, func(f *fixture) { f.r.Def.Keep.Compact = false }, same},
 		"follower":      {8, func(f *fixture) { f.r.StepDown() }, func(f *fixture) { f.base.Elect() }},
 		"deposed":       {8, same, func(f *fixture) { f.r.StepDown() }},
@@ -253,7 +248,6 @@ func TestAbortedTransactionsAreForgottenOnceAllReplicasHaveCompactedThem(t *test
 func TestTrimGoesToTheLeaderOnAnotherNode(t *testing.T) {
 	f := newFixture(t, core.Keep{})
 	var start core.Offset
-	f.Meta.Version = core.LinksVersion
 	f.m.Trim(&core.Trim{Stream: f.Define(core.Definition{Policy: core.Single(core.FlushEach)}, 2).ID, Copied: true}, func(o core.Offset, _ error) { start = o })
 	shardtest.Only[core.Trim](f.Node).Reply(&core.Trimmed{Start: 3})
 	equal(t, "start", start, 3)

@@ -20,7 +20,6 @@ func TestExpiryIsAppendedOnceAndOnlyToAWritableLog(t *testing.T) {
 			f.Loop.After(core.Millisecond, func() { f.base.Log.Refusal = nil })
 		}, 1},
 		"refused":          {func(f *fixture) { f.base.Log.Refusal = &core.Error{} }, 0},
-		"old cluster":      {func(f *fixture) { f.Meta.Version = core.CompactStateVersion - 1 }, 0},
 		"follower":         {func(f *fixture) { f.r.StepDown() }, 0},
 		"not ready":        {func(f *fixture) { f.r.Ready = false }, 0},
 		"sealing":          {func(f *fixture) { f.r.Sealing = true }, 0},
