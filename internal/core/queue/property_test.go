@@ -43,7 +43,7 @@ func (w *world) blocked(t *rapid.T) bool {
 	if r := w.q().lead.reserved; w.reserved[o] && !r.pending.has(o) {
 		return false
 	}
-	if len(w.log) == 0 && w.out.Propose == nil && !w.lost {
+	if len(w.log) == 0 && w.out.Propose == nil && !w.lost && !w.set.SingleActive { // the active consumer may lack credit
 		t.Fatalf("message %d waits for a reservation that was not proposed", o)
 	}
 	return true

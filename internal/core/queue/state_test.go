@@ -273,6 +273,7 @@ func TestFoundMessagesAreRedelivered(t *testing.T) {
 		d := &driver{Queue: Found(10, 20, wanted, 600, 900), t: t}
 		d.Set(withDefaults(core.QueueSettings{TTLMs: 150}))
 		d.now = core.Now{Mono: 1, Wall: 1000}
+		d.failOvers = 1 // the current format of checkpoints
 		d.failOver(nil)
 		equal(t, "next offset and ceiling", []any{d.Next(), d.Ceiling()}, "[20 20]")
 		if d.advance(0); want != "none" {

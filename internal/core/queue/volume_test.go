@@ -90,6 +90,7 @@ func TestCertainSizeIsALowerBoundDuringRandomCalls(t *testing.T) {
 func TestGuessedSizesOfFoundMessagesDoNotFillAQueue(t *testing.T) {
 	d := &driver{Queue: Found(0, 10, nil, 600, 900), t: t}
 	d.Set(withDefaults(core.QueueSettings{BytesMax: 100}))
+	d.failOvers = 1 // begin with the current format of checkpoints
 	for range 2 {
 		d.failOver(nil)
 		equal(t, "reported bytes", d.Inspect().Bytes, 600)
