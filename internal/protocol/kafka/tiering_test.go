@@ -77,7 +77,7 @@ func TestTieringSettingsFollowKafkasRules(t *testing.T) {
 }
 
 func TestTieringRequiresBucket(t *testing.T) {
-	const paused = "remote.storage.enable=true;remote.log.copy.disable=true" // the core would accept it
+	const paused = "remote.storage.enable=true;remote.log.copy.disable=true;local.retention.ms=-2" // the core would accept it
 	for hasBucket, refusal := range map[bool]string{false: "disabled in the broker", true: ""} {
 		p := newPeer(t, Config{HasBucket: hasBucket})
 		p.make("t", 1, map[string]string{"remote.log.delete.on.disable": "true", "local.retention.ms": "5"})

@@ -78,7 +78,7 @@ func TestQuorumQueueOfAnOldDataDirectoryGainsPriorities(t *testing.T) {
 		return nil
 	})
 	publishPriorities(t, ch, "old", 2, 1, 9, 3)
-	ok(t, mustGet(t, ch, "q").Nack(false, true))
+	ok(t, mustGet(t, ch, "q").Reject(true))
 	d := wantBodies(t, ch, "old2")[0]
 	wantCounters(t, d, int64(1), int64(1))
 

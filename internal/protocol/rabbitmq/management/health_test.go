@@ -82,6 +82,7 @@ func TestEveryHealthCheckCanFail(t *testing.T) {
 		for i, fault := range all {
 			t.Run(fmt.Sprint(path, "#", i), func(t *testing.T) {
 				s := newStageWithUsers(t, fronttest.Nodes(3))
+				s.changeNodes(func(n []core.NodeInfo) { n[1].Health.Reported, n[2].Health.Reported = true, true })
 				s.api.o.TLS = []Secured{{Protocol: "amqp/ssl", At: "127.0.0.1:5671"}}
 				s.want(201, "PUT", "policies/%2F/ha", object{"pattern": "^mirrored", "definition": object{"ha-mode": "all"}})
 				s.want(201, "PUT", "queues/%2F/mirrored", object{"durable": true})
