@@ -113,15 +113,12 @@ type Lead struct {
 // Leading announces leaderships, to every node.
 type Leading struct{ Leads []Lead }
 
-// Fill requests committed entries for a replica that is catching up or being repaired. If Through is set, the peer
-// sends all entries up to that index, in as many pieces as necessary. Otherwise it sends one piece of up to BytesMax
-// bytes.
+// Fill requests committed entries for a replica that is catching up or being repaired. The peer sends all entries up
+// to Through, in as many pieces as necessary.
 type Fill struct {
-	Stream   StreamID
-	ID       uint64
-	From     Index
-	BytesMax int
-
+	Stream  StreamID
+	ID      uint64
+	From    Index
 	Through Index
 	Window  int // see FillAck
 }
@@ -135,7 +132,7 @@ type Filled struct {
 	Done    bool  // the sender has no further entries for this request
 	Kind    Kind
 
-	Piece   uint64 // if not 0, the receiver must respond with a FillAck
+	Piece   uint64 // the receiver repeats it in a FillAck; 0 in a refusal
 	Partial bool   // the data of the only entry continues in the next piece
 
 	// Start is set for a tiered stream. The sender may have omitted the records below it, which are in the bucket.

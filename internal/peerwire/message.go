@@ -188,7 +188,7 @@ func (c *coder) message(m core.Message) {
 		uns(c, &m.Stream)
 		uns(c, &m.ID)
 		sig(c, &m.From)
-		sig(c, &m.BytesMax)
+		sig(c, new(int)) // unused
 	case *core.Filled:
 		c.filled(m)
 	case *core.FillAck:

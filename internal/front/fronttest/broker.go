@@ -75,7 +75,7 @@ func Nodes(n int) Option {
 			p := core.Peer{Node: core.NodeID(i + 1), Disk: core.DiskID(i + 1),
 				Incarnation: core.Incarnation(i + 1)}
 			b.nodes = append(b.nodes, core.NodeInfo{Peer: p, Alive: true, Self: i == 0,
-				Voter: true, Leads: i == 0, Addresses: map[string]string{}})
+				Voter: true, Leads: i == 0, Addresses: map[string]string{}, Health: core.Health{Reported: true}})
 		}
 	}
 }

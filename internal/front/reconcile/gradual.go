@@ -79,7 +79,7 @@ func Initial(c front.Cluster, mode Mode, p core.Policy) (Mode, core.Policy) {
 
 // WouldBeginWithTwoVoters reports whether s needs the interim mode on its way to a Raft policy. The caller should then
 // leave the change to the reconciler, with the labels from Follow.
-func WouldBeginWithTwoVoters(c Cluster, s *core.Stream, p core.Policy, nodes []core.NodeInfo) bool {
+func WouldBeginWithTwoVoters(s *core.Stream, p core.Policy, nodes []core.NodeInfo) bool {
 	t := Target{Mode: ModeOf(p), Policy: p}
 	_, next := t.nextStep(s, nodes)
 	return p.Raft() && !next.Raft() && !s.Policy.Raft() && s.InSyncCount() == 2

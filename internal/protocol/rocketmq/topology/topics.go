@@ -395,7 +395,7 @@ func (v *View) queueAlters(g *Group) (puts []core.Change) {
 				continue
 			}
 			put := core.Change{Stream: q.Name, IfID: s.ID, Alter: &core.Alteration{Policy: &policy, At: at, Labels: labels}}
-			if labels != nil && reconcile.WouldBeginWithTwoVoters(v.core.Cluster(), s, policy, nodes) {
+			if labels != nil && reconcile.WouldBeginWithTwoVoters(s, policy, nodes) {
 				put.Alter = &core.Alteration{Labels: reconcile.Follow(s, labels)}
 			}
 			if s.Leader == 0 {
