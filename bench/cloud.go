@@ -58,7 +58,7 @@ func generalCloudRows() []*cloudRow {
 		{name: "rejoin", what: "a node that is down for 5 s at 80% of the throughput", peer: "kafka", nodes: 3, run: rejoinUnderLoad},
 		{name: "catchup", what: "a node that catches up with cold data on idle volumes", peer: "kafka", nodes: 3, run: catchUpIdle},
 		{name: "replicas", what: "trine cluster replicas 3 with cold data on idle volumes", nodes: 3, run: raiseReplicas,
-			trineFlags: []string{"--kafka-copies", "0", "--kafka-min-in-sync", "0"}},
+			trineFlags: []string{"--kafka-replicas", "0", "--kafka-min-in-sync", "0"}},
 		{name: "backlog-stream", what: "a RabbitMQ stream without consumers", peer: "rabbitmq", nodes: 1, run: queueBacklog("stream")},
 		{name: "backlog-classic", what: "a classic queue without consumers", peer: "rabbitmq", nodes: 1, run: queueBacklog("classic")},
 		{name: "backlog-quorum", what: "a quorum queue without consumers", peer: "rabbitmq", nodes: 3, run: queueBacklog("quorum")},

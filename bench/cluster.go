@@ -134,7 +134,7 @@ func (c *cluster) startTrine(ctx context.Context) error {
 	}
 	for i := range n {
 		host := trineHost(i)
-		flags := []string{"--log-level", c.log, "--kafka-copies", strconv.Itoa(replicas),
+		flags := []string{"--log-level", c.log, "--kafka-replicas", strconv.Itoa(replicas),
 			"--kafka-min-in-sync", strconv.Itoa(replicas/2 + 1)}
 		if c.o.profile != "" || c.pprof {
 			flags = append(flags, "--pprof", host+":6060")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -66,9 +67,7 @@ func program() *cobra.Command {
 	}
 	root.SetOut(term.Stdout)
 	root.SetErr(term.Stderr)
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
-	})
+	root.SetFlagErrorFunc(flagError)
 	node := cli.NodeCommand()
 	node.AddCommand(server.AdvertiseCommand(), server.RecoverCommand())
 	for _, part := range []struct {
@@ -95,6 +94,14 @@ func program() *cobra.Command {
 		root.AddCommand(extra(root))
 	}
 	return root
+}
+
+// flagError adds advice to the error for an invalid flag, including the new name of a flag that was renamed.
+func flagError(cmd *cobra.Command, err error) error {
+	if name, ok := strings.CutPrefix(err.Error(), "unknown flag: --"); ok && cmd.Flags().Lookup(term.CurrentName(name)) != nil {
+		return fmt.Errorf("%w: did you mean --%s?", err, term.CurrentName(name))
+	}
+	return fmt.Errorf("%w; see %s --help", err, cmd.CommandPath())
 }
 
 // exitStatus prints the error of a command, if any, and returns the exit code.

@@ -113,7 +113,6 @@ func nodeDrainCommand() *cobra.Command {
 		Example: "  trine node drain 3 && trine node remove 3",
 	}
 	cmd.Flags().BoolVar(&l.fewer, "fewer-replicas", false, fewerHelp)
-	term.FlagAlias(cmd.Flags(), "fewer-replicas", "fewer-copies")
 	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output progress as JSON, one object per line")
 	return l.command(cmd, l.drain)
 }
@@ -154,7 +153,6 @@ func nodeRemoveCommand() *cobra.Command {
 		Example: "  trine node remove 3",
 	}
 	cmd.Flags().BoolVar(&l.fewer, "fewer-replicas", false, fewerHelp)
-	term.FlagAlias(cmd.Flags(), "fewer-replicas", "fewer-copies")
 	cmd.Flags().BoolVar(&l.force, "force", false, "remove the node even if data is lost; queues and partitions "+
 		"whose only replica was on it are recreated empty")
 	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output progress as JSON, one object per line")

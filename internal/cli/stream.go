@@ -145,7 +145,6 @@ func (c *client) alterCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&ch.Mode, "mode", "", "replication mode: single, mirror, majority, insync, primary, pair or default")
 	cmd.Flags().IntVar(&ch.Copies, "replicas", 0, "replication factor")
-	term.FlagAlias(cmd.Flags(), "replicas", "copies")
 	cmd.Flags().IntVar(&ch.MinInSync, "min-in-sync", 0, "minimum number of in-sync replicas")
 	cmd.Flags().IntVar(&ch.MinZones, "min-zones", 0, "number of zones that must store a write before it is acknowledged (1: no minimum)")
 	cmd.Flags().StringVar(&ch.Flush, "flush", "", "flush policy: each (flush writes before acknowledging them; "+

@@ -63,7 +63,7 @@ func TestGroupsKeepTheirOffsetsWhileNodesAreUpgraded(t *testing.T) {
 	c := newTrio(t)
 	var seeds []string
 	begin := func(program string, n int) {
-		c.start(program, n, "--kafka", c.at(n, 9092), "--kafka-copies", "3", "--kafka-min-in-sync", "2")
+		c.start(program, n, "--kafka", c.at(n, 9092), "--kafka-replicas", "3", "--kafka-min-in-sync", "2")
 	}
 	for n := 1; n <= 3; n++ {
 		begin(older, n)

@@ -66,7 +66,7 @@ func StartLocal(ctx context.Context, program, dir, base string) (Cluster, error)
 }
 
 func startLocal(ctx context.Context, program, dir, base string, s setup) (Cluster, error) {
-	own := []string{"--kafka-copies", fmt.Sprint(s.topology.replicas()), "--kafka-min-in-sync", "2"}
+	own := []string{"--kafka-replicas", fmt.Sprint(s.topology.replicas()), "--kafka-min-in-sync", "2"}
 	if s.volatile {
 		own = append(own, "--unsafe-volatile-writes")
 	}

@@ -21,7 +21,7 @@ while [ $left -gt 0 ]; do
 	*) set -- "$@" "$word" ;;
 	esac
 done
-exec %s "$@" --kafka-copies 3 --kafka-min-in-sync 2
+exec %s "$@" --kafka-replicas 3 --kafka-min-in-sync 2
 `
 
 // TestABrokerIsDrilledThroughItsProgram has Trine play the stranger: all that the drill

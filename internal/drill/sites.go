@@ -95,7 +95,7 @@ func startSite(ctx context.Context, o *SiteOptions, dir, name string, offset byt
 		return nil, fmt.Errorf("create the directory of site %s: %w", name, err)
 	}
 	replicas := min(o.Nodes, nodes)
-	flags := []string{"--kafka-copies", fmt.Sprint(replicas), "--kafka-min-in-sync", fmt.Sprint(replicas/2 + 1)}
+	flags := []string{"--kafka-replicas", fmt.Sprint(replicas), "--kafka-min-in-sync", fmt.Sprint(replicas/2 + 1)}
 	if o.Profile && o.Nodes == 1 {
 		flags = append(flags, "--pprof", net.JoinHostPort(c.host(1), "6060"))
 	}

@@ -68,7 +68,7 @@ func TestTwoNodesAndAWitnessGoOnWithoutAnyOne(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := l.launch(program, t.TempDir(), 1, "--kafka-copies", "2"); err != nil {
+	if err := l.launch(program, t.TempDir(), 1, "--kafka-replicas", "2"); err != nil {
 		t.Fatal(err)
 	}
 	c := pair{l}

@@ -199,7 +199,6 @@ func (c *config) flags(f *pflag.FlagSet) {
 	_ = f.MarkHidden("unsafe-disk-faults") // defined above
 	f.StringVar(&c.clockFile, "unsafe-clock-offset", c.clockFile, "control file with a duration to add to the system clock")
 	_ = f.MarkHidden("unsafe-clock-offset") // defined above
-	addAliasFlags(f)
 }
 
 func (c *config) tlsFlags(f *pflag.FlagSet) {

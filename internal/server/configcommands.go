@@ -150,9 +150,6 @@ func configShowCommand() *cobra.Command {
 			c.Tier.hideSecrets()
 			if asJSON {
 				all := c.values()
-				for alias, key := range aliases {
-					all[alias] = all[key]
-				}
 				for key := range all {
 					if name, ok := strings.CutPrefix(key, "amqp.settings."); ok && amqp.IsPassword(name) {
 						all[key] = "..."
@@ -182,11 +179,11 @@ func (c *config) show(to io.Writer, all bool) error {
 		if err != nil {
 			return err
 		}
-		name := variableInUse(key)
+		_, isSet := os.LookupEnv(variable(key))
 		from := ""
 		switch {
-		case name != "":
-			from = "  # from " + name
+		case isSet:
+			from = "  # from " + variable(key)
 		case c.bound[key]:
 			from = "  # host from bind"
 		case value == without && !all:

@@ -25,9 +25,6 @@ func (c *config) decodeFile(name string, text []byte) error {
 			err = c.decode(text)
 		}
 	}
-	if err == nil {
-		err = c.decodeAliases(tree)
-	}
 	var unknown *toml.StrictMissingError
 	var invalid *toml.DecodeError
 	switch {

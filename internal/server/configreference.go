@@ -138,16 +138,6 @@ func writeReference(to io.Writer) error {
 				strings.ReplaceAll(strings.ReplaceAll(s.means, "\n", " "), "|", "\\|"))
 		}
 	}
-	writeAliases(&b)
 	_, err = b.WriteTo(to)
 	return err
-}
-
-func writeAliases(b *bytes.Buffer) {
-	b.WriteString("\n## Aliases\n\nThe following legacy keys and their environment variables and flags are also accepted.\n" +
-		"Releases before 0.3.0 recognize only these names, so use them if you may need to roll back.\n\n" +
-		"| alias | key |\n|---|---|\n")
-	for _, alias := range slices.Sorted(maps.Keys(aliases)) {
-		fmt.Fprintf(b, "| `%s` | `%s` |\n", alias, aliases[alias])
-	}
 }

@@ -30,10 +30,6 @@ func variable(key string) string {
 // environment takes the settings that variables have, as NAME=VALUE. Others may begin alike:
 // Kubernetes gives each container such for a service of that name.
 func (c *config) environment(variables []string) error {
-	variables, err := resolveAliasVariables(variables)
-	if err != nil {
-		return err
-	}
 	byName := map[string]reflect.Value{}
 	for key, field := range c.fields() {
 		byName[variable(key)] = field
@@ -92,9 +88,6 @@ func misspelled(variables []string) map[string]string {
 		known = append(known, variable(key))
 	}
 	known = append(append(known, remote.Variables...), secretVariable, previousSecretVariable, imageVariable, configVariable)
-	for alias := range aliases {
-		known = append(known, variable(alias))
-	}
 	wrong := map[string]string{}
 	for _, v := range variables {
 		name, _, _ := strings.Cut(v, "=")

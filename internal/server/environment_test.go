@@ -62,9 +62,9 @@ func TestMisspelledSettingsAreNamedWithTheRightOnes(t *testing.T) {
 		!strings.Contains(err.Error(), `line 2: unknown key "kafka.replica": did you mean "kafka.replicas"?`) {
 		t.Error(err)
 	}
-	wrong := misspelled([]string{"TRINE_KAFKA_COPYS=2", "TRINE_HTTP=x", "TRINE_SERVICE_PORT_AMQP=5672", "HOME=/",
+	wrong := misspelled([]string{"TRINE_KAFKA_REPLICA=2", "TRINE_HTTP=x", "TRINE_SERVICE_PORT_AMQP=5672", "HOME=/",
 		"TRINE_AMQPS=:5671"})
-	if len(wrong) != 2 || wrong["TRINE_KAFKA_COPYS"] != "TRINE_KAFKA_COPIES" || wrong["TRINE_AMQPS"] != "TRINE_AMQP_LISTEN_TLS" {
+	if len(wrong) != 2 || wrong["TRINE_KAFKA_REPLICA"] != "TRINE_KAFKA_REPLICAS" || wrong["TRINE_AMQPS"] != "TRINE_AMQP_LISTEN_TLS" {
 		t.Errorf("%v", wrong)
 	}
 }

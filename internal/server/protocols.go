@@ -162,7 +162,7 @@ func (c *config) decode(file []byte) error {
 		}
 		for _, e := range missing.Errors {
 			of := slices.IndexFunc(protocol.All(), func(p protocol.Protocol) bool { return string(p.Protocol) == e.Key()[0] })
-			if of == i-1 && aliases[strings.ToLower(strings.Join(e.Key(), "."))] == "" {
+			if of == i-1 {
 				unknown = append(unknown, e)
 			}
 		}

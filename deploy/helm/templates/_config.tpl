@@ -55,7 +55,7 @@ auto.create.topics.enable: kafka.auto-create
 {{- range $setting, $key := include "trine.kafkaKeys" . | fromYaml }}
   {{- $alias := print "kafka.settings." $setting }}
   {{- if hasKey $settings $alias }}
-    {{- if or (hasKey $settings $key) (and (eq $key "kafka.replicas") (hasKey $settings "kafka.copies")) }}
+    {{- if hasKey $settings $key }}
       {{- fail (printf "config.%s and config.%s are the same setting: set only one" $alias $key) }}
     {{- end }}
     {{- /* Kafka's settings can be strings, but these keys take a number or a Boolean. */}}
@@ -68,7 +68,7 @@ auto.create.topics.enable: kafka.auto-create
 {{- $defaults := dict "anonymous-from" (list "none") }}
 {{- /* In the chart, config.replicas=1 does not apply to Kafka topics. */}}
 {{- if eq (get $settings "replicas" | toString) "1" }}
-  {{- $replicas := get $settings "kafka.replicas" | default (get $settings "kafka.copies") }}
+  {{- $replicas := get $settings "kafka.replicas" }}
   {{- if not $replicas }}
     {{- $replicas = min 3 .Values.replicaCount }}
     {{- $_ := set $settings "kafka.replicas" $replicas }}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
@@ -65,7 +66,9 @@ func createCommand() *cobra.Command {
 	f.StringVar(&c.CA, "ca", "", "PEM file with the CA certificate for HTTPS; also trusted for --token-url")
 	f.StringVar(&c.Cert, "cert", "", "PEM file with a client certificate")
 	f.StringVar(&c.Key, "key", "", "PEM file with the private key for --cert")
-	term.FlagAlias(cmd.Flags(), "key", "cert-key")
+	key := cmd.Flags().Lookup("key")
+	cmd.Flags().AddFlag(&pflag.Flag{Name: "cert-key", Value: key.Value, Hidden: true})
+	key.Usage += " (alias: --cert-key)"
 	f.StringVar(&c.User, "user", "", "login as NAME or NAME:PASSWORD")
 	f.StringVar(&c.Token, "token", "", "OAuth 2 access token")
 	f.StringVar(&c.TokenFile, "token-file", "", "file with an access token, read for every request")

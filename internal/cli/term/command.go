@@ -12,7 +12,6 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"trine/internal/util/textfile"
@@ -27,15 +26,6 @@ func OneArg(what, example string) cobra.PositionalArgs {
 		return fmt.Errorf("%s requires exactly one argument (%s), got %d; for example: %s %s",
 			cmd.CommandPath(), what, len(args), cmd.CommandPath(), example)
 	}
-}
-
-// FlagAlias makes alias another name for the flag name. Help mentions the alias in that flag's description.
-func FlagAlias(flags *pflag.FlagSet, name, alias string) {
-	flag := flags.Lookup(name)
-	hidden := *flag
-	hidden.Name, hidden.Shorthand, hidden.Hidden = alias, "", true
-	flags.AddFlag(&hidden)
-	flag.Usage += " (alias: --" + alias + ")"
 }
 
 // Show completes a command that prints one result, and returns it. The command passes what fetch returns to print, or

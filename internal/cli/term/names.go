@@ -2,6 +2,8 @@ package term
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"trine/internal/protocol"
 )
@@ -10,6 +12,9 @@ import (
 
 // NearestName returns the name that somebody who wrote wrong most likely meant; "" where none is near.
 func NearestName(wrong string, names []string) string {
+	if current := CurrentName(wrong); current != wrong && slices.Contains(names, current) {
+		return current
+	}
 	return protocol.Nearest(wrong, names)
 }
 
@@ -19,4 +24,10 @@ func MissingName(what, name string, known []string) error {
 		return fmt.Errorf("%s not found; did you mean %q?", what, like)
 	}
 	return fmt.Errorf("%s not found", what)
+}
+
+// CurrentName returns the name that has replaced that of a flag, key or variable with "copies" or "copy". It is only for
+// suggestions, because the former names are not accepted.
+func CurrentName(name string) string {
+	return strings.NewReplacer("copies", "replicas", "copy", "replica", "COPIES", "REPLICAS", "COPY", "REPLICA").Replace(name)
 }

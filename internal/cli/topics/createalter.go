@@ -73,7 +73,7 @@ func (f *topicFlags) request(cmd *cobra.Command, p sharing.Protocol, name string
 	switch {
 	case changed("partitions"):
 		return nil, errors.New("--partitions applies only to Kafka topics; for a RocketMQ topic, set the number of queues per broker with --queues")
-	case changed("replicas"), changed("copies"):
+	case changed("replicas"):
 		return nil, errors.New("--replicas applies only to Kafka topics; RocketMQ topics use the replication mode of their brokers (see trine broker alter)")
 	}
 	t := &f.rocket
@@ -159,7 +159,6 @@ func (c *commands) create() *cobra.Command {
 	}
 	cmd.Flags().Int32Var(&f.kafka.Partitions, "partitions", 0, "Kafka: number of partitions (default: the node's --kafka-partitions)")
 	cmd.Flags().Int16Var(&f.kafka.Copies, "replicas", 0, "Kafka: replication factor (default: the node's --kafka-replicas, or the cluster's default)")
-	term.FlagAlias(cmd.Flags(), "replicas", "copies")
 	f.addRocketFlags(cmd, true)
 	cmd.Flags().StringArrayVar(&f.settings, "setting", nil, settingHelp)
 	return cmd

@@ -29,7 +29,7 @@ func racks(t *testing.T) (hosts []string, all []*nodes.Process) {
 		p, err := nodes.Start(filepath.Join(dir, "log"), append([]string{"serve", "--node", n, "--rack", "r" + n,
 			"--data", filepath.Join(dir, "data"),
 			"--peers", strings.Join(slices.Delete(slices.Clone(peers), i, i+1), ","),
-			"--kafka-nearest-copy"}, at(h)...)...)
+			"--kafka-nearest-replica"}, at(h)...)...)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,7 @@ type cluster struct {
 
 func startCluster(t *testing.T, flags ...string) *cluster {
 	t.Helper()
-	flags = append(flags, "--mqtt", "0.0.0.0:1883", "--kafka-copies", "3", "--kafka-min-in-sync", "2")
+	flags = append(flags, "--mqtt", "0.0.0.0:1883", "--kafka-replicas", "3", "--kafka-min-in-sync", "2")
 	c := &cluster{Networked: nodes.StartNetworked(t, netns.Config{Hosts: size}, flags...), t: t}
 	// With the default range, Linux takes milliseconds to find a port for each connection beyond 14,000. The setting
 	// applies only to the test's network namespace.

@@ -137,7 +137,7 @@ func TestConfigBecomesTrinesSettings(t *testing.T) {
 			"--set-string", "config.kafka.settings.min.insync.replicas=2,config.kafka.settings.auto.create.topics.enable=false"},
 			[]string{"replicas = 2", "partitions = 7", "login-max-ms = 3600000", "min-in-sync = 2", "auto-create = false"}},
 		{[]string{"--values", balanced}, []string{`rocketmq.mode = .strict.`, `rocketmq.promote = true`, `rocketmq.flush = .sync.`}},
-		{[]string{"--set", "config.kafka.copies=2"}, []string{"replicas = 2", `anonymous-from = \[.none.\]`}},
+		{[]string{"--set", "config.kafka.replicas=2"}, []string{"replicas = 2", `anonymous-from = \[.none.\]`}},
 		{[]string{"--set", "config.replicas=1"}, []string{`kafka.replicas = 3`, `min-in-sync = 2`}},
 		{nil, []string{`leader.imbalance.check.interval.seconds\W+35\b`}},
 		{[]string{"--set", "minReadySeconds=0"}, []string{`leader.imbalance.check.interval.seconds\W+10\b`}},

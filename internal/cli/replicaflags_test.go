@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -13,22 +12,19 @@ import (
 	"trine/internal/cli/topics"
 )
 
-func TestReplicaFlagsAcceptBothNames(t *testing.T) {
+func TestReplicaFlagsReachTheRequest(t *testing.T) {
 	for _, c := range []struct {
 		command func() *cobra.Command
-		args    string // %s is "replicas" or "copies"
+		args    string
 		want    string // in a request body
 	}{
-		{topics.Topic, "create clicks --%s 3", `"copies":3`},
-		{StreamCommand, "alter kafka/clicks/0 --%s 3", `"copies":3`},
-		{nodeDrainCommand, "3 --fewer-%s", `"fewer_copies":true`},
-		{nodeRemoveCommand, "3 --fewer-%s", `"fewer_copies":true`},
+		{topics.Topic, "create clicks --replicas 3", `"copies":3`},
+		{StreamCommand, "alter kafka/clicks/0 --replicas 3", `"copies":3`},
+		{nodeDrainCommand, "3 --fewer-replicas", `"fewer_copies":true`},
+		{nodeRemoveCommand, "3 --fewer-replicas", `"fewer_copies":true`},
 	} {
-		for _, name := range []string{"replicas", "copies"} {
-			args := fmt.Sprintf(c.args, name)
-			if got := requestBodies(t, c.command(), args); !strings.Contains(got, c.want) {
-				t.Errorf("%s %s sent %q, want %s", c.command().Name(), args, got, c.want)
-			}
+		if got := requestBodies(t, c.command(), c.args); !strings.Contains(got, c.want) {
+			t.Errorf("%s %s sent %q, want %s", c.command().Name(), c.args, got, c.want)
 		}
 	}
 }
