@@ -190,11 +190,9 @@ func (c *cluster) logged(from time.Time) (catalog, dead int, err error) {
 				continue
 			}
 			switch {
-			// The second wording of each event is that of release 0.2.0 and earlier.
-			case strings.Contains(rest, "became metadata leader"), strings.Contains(rest, "leads the catalog"):
+			case strings.Contains(rest, "became metadata leader"):
 				catalog++
-			case strings.Contains(rest, "declared failed"), strings.Contains(rest, "held dead"), strings.Contains(rest, "link down"),
-				strings.Contains(rest, "lost connection to peer"):
+			case strings.Contains(rest, "declared failed"), strings.Contains(rest, "lost connection to peer"):
 				dead++
 			default:
 				continue

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -27,7 +26,7 @@ type AuditLog struct {
 	auditlog.Result
 	Missing []core.NodeID `json:"missing,omitempty"` // nodes whose files could not be searched
 
-	Operations []string `json:"operations,omitempty"` // those searched for; releases before 0.9.0 understand only one, and omit this
+	Operations []string `json:"operations,omitempty"` // those searched for
 	Warnings   []string `json:"warnings,omitempty"`   // why the result may not be what the caller wants
 }
 
@@ -145,9 +144,6 @@ func askAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, quer
 	if !n.Reachable() {
 		return log, core.Fail("search audit log", core.Unavailable, "node %d is unreachable", n.Node)
 	}
-	operations := AuditOperations(query)
-	query = maps.Clone(query)
-	query.Set("operation", strings.Join(operations, ",")) // an earlier release does not ignore case
 	response, err := nodes.Post(ctx, n, auditFilesPath+"?"+query.Encode(), nil)
 	if err != nil {
 		return log, err
@@ -157,9 +153,6 @@ func askAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, quer
 		return log, core.Fail("search audit log", core.Unavailable, "node %d responded with %s", n.Node, response.Status)
 	}
 	err = json.NewDecoder(response.Body).Decode(&log)
-	if err == nil && log.Source == "file" && len(operations) > 1 && log.Operations == nil {
-		err = core.Fail("search audit log", core.Unavailable, "the release of node %d searches for only one operation at a time", n.Node)
-	}
 	return log, err
 }
 

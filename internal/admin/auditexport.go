@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -174,7 +173,7 @@ func openAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, que
 	case http.StatusNoContent:
 		return nil, nil
 	default:
-		return searchOlderNode(ctx, nodes, n, query)
+		return nil, fmt.Errorf("node %d responded with %s", n.Node, response.Status)
 	}
 	return func(yield func(*audit.Record, error) bool) {
 		for decoder := json.NewDecoder(response.Body); ; {
@@ -187,20 +186,6 @@ func openAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, que
 			}
 		}
 	}, nil
-}
-
-// searchOlderNode is openAuditFiles for a node of a release before 0.9.0, which only answers searches.
-func searchOlderNode(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, query url.Values) (auditlog.Records, error) {
-	query = maps.Clone(query)
-	query.Set("max", strconv.Itoa(AuditRecordsMax))
-	log, err := askAuditFiles(ctx, nodes, n, query)
-	if err != nil || log.Source != "file" {
-		return nil, err
-	}
-	if log.More || log.Incomplete {
-		err = fmt.Errorf("its release returns at most %d records; upgrade it, or export a shorter time range", AuditRecordsMax)
-	}
-	return listedRecords(log.Items), err
 }
 
 func listedRecords(records []audit.Record) auditlog.Records {

@@ -16,15 +16,15 @@ type Cluster struct {
 	Nodes   []Knows `json:"nodes"`
 
 	FailureTimeout health.FailureTimeout `json:"failure_timeout"`
-	RepairAfter    *health.RepairAfter   `json:"repair_after,omitempty"` // releases before 0.5.0 omit it
+	RepairAfter    health.RepairAfter    `json:"repair_after"`
 }
 
 // Knows is what a node's last run said of its program.
 type Knows struct {
 	Node    core.NodeID `json:"node"`
 	Alive   bool        `json:"alive"`
-	Release string      `json:"release,omitempty"` // the first release does not say
-	Version int         `json:"version"`           // the newest that it knows
+	Release string      `json:"release,omitempty"`
+	Version int         `json:"version"` // the newest that it knows
 }
 
 // Raise asks for a newer version of the cluster; 0: the newest that the asked node knows.
@@ -35,7 +35,7 @@ type Raise struct {
 
 func (a *Admin) cluster(c *side, _ *http.Request) (any, error) {
 	v := Cluster{Version: c.Cluster().Version(), Nodes: []Knows{}, FailureTimeout: health.FailureTimeoutOf(c.Cluster()),
-		RepairAfter: new(health.RepairAfterOf(c.Cluster()))}
+		RepairAfter: health.RepairAfterOf(c.Cluster())}
 	if v.Version < core.ClusterVersion {
 		v.Next = core.ClusterVersion
 	}

@@ -3,12 +3,10 @@ package admin
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"trine/internal/admin/health"
@@ -75,27 +73,6 @@ func (a *Admin) refusals(ctx context.Context, c *side, since time.Time) (n int) 
 // sameMs is within what time several nodes tell of the same.
 const sameMs = 5000
 
-// currentWording translates the node events of releases before 0.3.0, so that an event is listed only once
-// during a rolling upgrade. It covers changes of state, release and metadata leadership.
-var currentWording = strings.NewReplacer(
-	" is new", " joined the cluster",
-	" is dead", " is down",
-	" is alive again", " is back up",
-	" is drained", " is draining",
-	" was started again", " restarted",
-	" runs release ", " is running release ",
-	" leads the catalog", " became the metadata leader",
-)
-
-// eventKey returns the same text for all reports of one event, regardless of the reporting node's release.
-func eventKey(text string) string {
-	var from, to int
-	if _, err := fmt.Sscanf(text, "the cluster version is %d, it was %d", &to, &from); err == nil {
-		return fmt.Sprintf(versionChanged, from, to)
-	}
-	return currentWording.Replace(text)
-}
-
 // merged sorts events, and leaves of those that several nodes saw the earliest.
 func merged(all []events.Event) []events.Event {
 	slices.SortStableFunc(all, func(a, b events.Event) int { return cmp.Compare(a.At, b.At) })
@@ -108,7 +85,7 @@ func merged(all []events.Event) []events.Event {
 		if e.Kind == events.EventRefused {
 			return false
 		}
-		key := about{e.Node, e.Kind, eventKey(e.Text)}
+		key := about{e.Node, e.Kind, e.Text}
 		if at, known := seen[key]; known && e.At-at < sameMs {
 			return true
 		}

@@ -18,9 +18,6 @@ import (
 // watchEach is how often it is seen what has become of the nodes.
 const watchEach = time.Second
 
-// versionChanged is the format of the event for a new cluster version.
-const versionChanged = "cluster version changed from %d to %d"
-
 // watcher has the node remember what happens to the cluster: nodes that die, return, are drained, other
 // leaders, other versions.
 type watcher struct {
@@ -138,7 +135,7 @@ func (w *watcher) look(nodes []core.NodeInfo, version int) {
 		w.add(id, events.EventNode, "node %d was removed", id)
 	}
 	if version != w.is {
-		w.add(0, events.EventVersion, versionChanged, w.is, version)
+		w.add(0, events.EventVersion, "cluster version changed from %d to %d", w.is, version)
 	}
 	w.is, w.first = version, false
 	w.tellTaken()

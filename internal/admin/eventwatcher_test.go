@@ -64,25 +64,6 @@ func TestWhatSeveralNodesSawIsListedOnce(t *testing.T) {
 	}
 }
 
-func TestEventFromNodesOfDifferentReleasesIsListedOnce(t *testing.T) {
-	for older, current := range map[string]string{
-		"node 2 is dead":                     "node 2 is down",
-		"node 2 is alive again":              "node 2 is back up",
-		"node 2 was started again":           "node 2 restarted",
-		"node 2 runs release 0.3.0":          "node 2 is running release 0.3.0",
-		"node 2 leads the catalog":           "node 2 became the metadata leader",
-		"the cluster version is 3, it was 2": "cluster version changed from 2 to 3",
-	} {
-		first := events.Event{At: 1000, Node: 2, Kind: events.EventNode, Text: current}
-		repeated, other := first, first
-		repeated.At, repeated.Text = 1500, older
-		other.At, other.Text = 2000, "node 2 is stopping"
-		if got := merged([]events.Event{first, repeated, other}); !slices.Equal(got, []events.Event{other, first}) {
-			t.Errorf("%q and %q: got %+v", older, current, got)
-		}
-	}
-}
-
 func TestLossAndReturnOfTheMajorityAreLoggedOnce(t *testing.T) {
 	b := fronttest.New()
 	defer b.Close()

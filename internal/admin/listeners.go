@@ -24,7 +24,7 @@ const listenersWait = 3 * time.Second
 type NodeListeners struct {
 	Node      core.NodeID       `json:"node"`
 	Addresses map[string]string `json:"addresses"`          // the advertised ones; see core.NodeInfo
-	Settings  *ListenerSettings `json:"settings,omitempty"` // nil if the node is down or runs an older release
+	Settings  *ListenerSettings `json:"settings,omitempty"` // nil if the node is down
 }
 
 // ListenerSettings are the settings of a node on which the configuration of a load balancer depends.

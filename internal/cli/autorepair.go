@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -61,15 +60,10 @@ func (c *client) repairAfter(args []string) (r health.RepairAfter, err error) {
 				shortDuration(core.RepairDelayMin), shortDuration(core.RepairDelayMax))
 		}
 	}
-	var v admin.Cluster
-	if err := c.Call("GET", "cluster", nil, nil, &v); err != nil {
-		return r, err
-	}
-	if v.RepairAfter == nil {
-		return r, errors.New("the node runs an older release without automatic repair; upgrade the node first")
-	}
 	if len(args) == 0 {
-		return *v.RepairAfter, nil
+		var v admin.Cluster
+		err = c.Call("GET", "cluster", nil, nil, &v)
+		return v.RepairAfter, err
 	}
 	err = c.Call("PUT", "cluster/repair-after", nil, ask, &r)
 	return r, err

@@ -43,8 +43,8 @@ func CheckCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return term.ExitCode(map[string]int{health.OK: term.ExitOK, health.Degraded: term.ExitDegraded, health.Critical: term.ExitCritical,
-				unknown: term.ExitUnknown}[s.Verdict])
+			codes := map[string]int{health.OK: term.ExitOK, health.Degraded: term.ExitDegraded, health.Critical: term.ExitCritical}
+			return term.ExitCode(codes[s.Verdict])
 		},
 	}
 	c.Flags(cmd)

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -44,25 +43,16 @@ func (c *client) failureTimeoutCommand() *cobra.Command {
 
 // failureTimeout returns the failure timeout, after setting it if args has a duration.
 func (c *client) failureTimeout(args []string) (t health.FailureTimeout, err error) {
-	var ask admin.SetFailureTimeout
-	if len(args) > 0 {
-		d, err := time.ParseDuration(args[0])
-		if err != nil || d%time.Millisecond != 0 {
-			return t, fmt.Errorf("invalid duration %q (use a unit, such as 5s or 2500ms)", args[0])
-		}
-		ask.TimeoutMs = d.Milliseconds()
-	}
-	var v admin.Cluster
-	if err := c.Call("GET", "cluster", nil, nil, &v); err != nil {
-		return t, err
-	}
-	if v.FailureTimeout.TimeoutMs == 0 {
-		return t, errors.New("the node runs an older release in which the failure timeout is fixed at 1s; upgrade the node first")
-	}
 	if len(args) == 0 {
-		return v.FailureTimeout, nil
+		var v admin.Cluster
+		err = c.Call("GET", "cluster", nil, nil, &v)
+		return v.FailureTimeout, err
 	}
-	err = c.Call("PUT", "cluster/failure-timeout", nil, ask, &t)
+	d, err := time.ParseDuration(args[0])
+	if err != nil || d%time.Millisecond != 0 {
+		return t, fmt.Errorf("invalid duration %q (use a unit, such as 5s or 2500ms)", args[0])
+	}
+	err = c.Call("PUT", "cluster/failure-timeout", nil, admin.SetFailureTimeout{TimeoutMs: d.Milliseconds()}, &t)
 	return t, err
 }
 

@@ -278,9 +278,8 @@ func (l *leave) stuck(left *admin.Leaving) error {
 		}
 		why[s.Why] = append(why[s.Why], s.Stream)
 		space = space || strings.HasPrefix(s.Why, "not enough disk space")
-		// The second prefix of each pair is the wording of releases before 0.3.0.
-		fewer = fewer || strings.HasPrefix(s.Why, "replication factor is ") || strings.HasPrefix(s.Why, "it asks for ")
-		waits := strings.HasPrefix(s.Why, "waiting for node ") || strings.HasPrefix(s.Why, "it waits for node ")
+		fewer = fewer || strings.HasPrefix(s.Why, "replication factor is ")
+		waits := strings.HasPrefix(s.Why, "waiting for node ")
 		gone, otherReason = gone || waits, otherReason || !waits
 	}
 	var b strings.Builder

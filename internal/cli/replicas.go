@@ -77,11 +77,7 @@ func parseReplicas(args []string) (int, error) {
 
 func (c *client) defaultReplicas() (*admin.Replicas, error) {
 	v := new(admin.Replicas)
-	err := c.Call("GET", replicasPath, nil, nil, v)
-	if remote.NotFound(err) {
-		return nil, errors.New("the node runs an older release without this setting; upgrade all nodes first")
-	}
-	return v, err
+	return v, c.Call("GET", replicasPath, nil, nil, v)
 }
 
 // changeReplicas describes the change, makes it, and waits until all streams follow it. Only its result goes to the

@@ -32,8 +32,6 @@ type clusterStatus struct {
 	Refused *int           `json:"refused_10m,omitempty"` // clients, within ten minutes
 	// NoConsumers is set if Growing and Refused are incomplete, because nodes did not answer in time.
 	NoConsumers bool `json:"consumers_missing,omitempty"`
-
-	inferred bool // the verdict is this program's, and there are no counts
 }
 
 // streamStatus adds to a stream what each copy lacks, by node; a node that could
@@ -42,9 +40,6 @@ type streamStatus struct {
 	health.Stream
 	Lag map[core.NodeID]core.Offset `json:"lag"`
 }
-
-// unknown is the verdict of who asked a node that gives none.
-const unknown = "unknown"
 
 // statusOptions are what trine status was asked for.
 type statusOptions struct {
@@ -154,14 +149,9 @@ func (c *client) awaitOK(o *statusOptions) error {
 const loginGrace = 5 * time.Second
 
 func (c *client) untilOK(most time.Duration, o *statusOptions) (*clusterStatus, error) {
-	var previous *clusterStatus
 	notDenied, sawStart, retried := time.Now(), false, false
 	for end := time.Now().Add(most); ; time.Sleep(min(500*time.Millisecond, time.Until(end))) {
 		s, err := c.status(o)
-		if err == nil && s.Verdict == unknown && s.inSyncSince(previous) && c.ready() == nil {
-			s.markHealthy()
-		}
-		previous = s
 		if remote.PasswordRefused(err) {
 			if !sawStart || retried {
 				return nil, err
@@ -179,7 +169,7 @@ func (c *client) untilOK(most time.Duration, o *statusOptions) (*clusterStatus, 
 		}
 		late := !time.Now().Before(end)
 		switch {
-		case err == nil && s.OKLocally() && !s.lacksReport():
+		case err == nil && s.OKLocally() && len(s.Unanswered) == 0: // a node does not answer while it starts
 			return s, nil
 		case late && err != nil:
 			return nil, fmt.Errorf("timed out after %v: %w", most, err)
@@ -188,13 +178,6 @@ func (c *client) untilOK(most time.Duration, o *statusOptions) (*clusterStatus, 
 		}
 		c.Anew()
 	}
-}
-
-// lacksReport reports whether a running node has not answered, as while it starts. The first release never answers.
-func (s *clusterStatus) lacksReport() bool {
-	return slices.ContainsFunc(s.Nodes, func(n health.NodeHealth) bool {
-		return n.Release != "" && slices.Contains(s.Unanswered, n.Node.Node)
-	})
 }
 
 // internalStreamsMax is the number of internal streams that a small cluster can have. They are listed only on request.
@@ -213,19 +196,10 @@ func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 		q.Set("names", strconv.Itoa(1_000_000))
 	}
 	s := &clusterStatus{Streams: []streamStatus{}, Growing: []monitor.Look{}}
-	err := c.Call(http.MethodGet, "health", q, nil, &s.Report)
-	older := remote.NotFound(err)
-	if older {
-		err = c.olderStatus(o.prefix, s)
-	} else if err == nil && !q.Has("streams") && len(s.Report.Streams) < s.Counts.Streams && s.Counts.Streams <= o.fits {
-		q.Set("streams", "") // earlier releases ignore streams_up_to
-		s.Report = health.Report{}
-		err = c.Call(http.MethodGet, "health", q, nil, &s.Report)
-	}
-	if err != nil {
+	if err := c.Call(http.MethodGet, "health", q, nil, &s.Report); err != nil {
 		return nil, err
 	}
-	if !o.asJSON && !o.all && o.prefix == "" && !older {
+	if !o.asJSON && !o.all && o.prefix == "" {
 		s.Report.Streams = slices.DeleteFunc(s.Report.Streams, isInternal)
 		if len(s.Report.Streams) > o.fits {
 			s.Report.Streams = nil
@@ -255,7 +229,7 @@ func (c *client) statusWithConsumers(o *statusOptions) (*clusterStatus, error) {
 		go overview() // ends with the client's timeout
 	}
 	s, err := c.status(o)
-	if err != nil || s.Verdict == unknown {
+	if err != nil {
 		return s, err
 	}
 	if c.HasPassword() {
@@ -268,41 +242,6 @@ func (c *client) statusWithConsumers(o *statusOptions) (*clusterStatus, error) {
 	s.Refused, s.NoConsumers = all.Refused, slices.Contains(all.Missing, "look") || slices.Contains(all.Missing, "refused_10m")
 	s.Growing = slices.DeleteFunc(all.Look, func(l monitor.Look) bool { return l.Kind == "node" }) // they are in the node table
 	return s, nil
-}
-
-// olderStatus asks a node whose release says nothing of the cluster's health.
-func (c *client) olderStatus(prefix string, s *clusterStatus) error {
-	var nodes []health.Node
-	if err := c.Call(http.MethodGet, "nodes", nil, nil, &nodes); err != nil {
-		return err
-	}
-	for _, n := range nodes {
-		n.State = "dead"
-		if n.Alive {
-			n.State = "alive"
-		}
-		if n.Self {
-			s.Asked = n.Node
-		}
-		s.Nodes = append(s.Nodes, health.NodeHealth{Node: n})
-	}
-	s.Verdict, s.At = unknown, core.Stamp(time.Now().UnixMilli())
-	s.Next = []string{"this node runs an older release that does not report cluster health; query an upgraded node with --http"}
-	err := c.Call(http.MethodGet, "streams", url.Values{"prefix": {prefix}, "ends": {"all"}}, nil, &s.Report.Streams)
-	for i := range s.Nodes {
-		n := &s.Nodes[i]
-		for _, st := range s.Report.Streams {
-			if st.Leader == n.Node.Node {
-				n.Led++
-			}
-			for _, m := range st.Members {
-				if m.Node == n.Node.Node {
-					n.Copies++
-				}
-			}
-		}
-	}
-	return err
 }
 
 // lags gives how many records each copy's committed end is behind the furthest.

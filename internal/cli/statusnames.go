@@ -30,9 +30,6 @@ var stateOwners = map[string]string{"amqp": "MQTT", "kafka": "Kafka", "rocketmq"
 func separateInternal(looks []health.Look, withNames bool) (rows []health.Look) {
 	var internal []health.Look
 	for i, l := range looks {
-		if l.Kind == "" {
-			l.Internal = l.Count // Releases before 0.11.0 do not count them.
-		}
 		own := l
 		own.Count -= l.Internal
 		own.Names = l.Names[:min(len(l.Names), own.Count)]

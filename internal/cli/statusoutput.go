@@ -195,8 +195,6 @@ func (s *clusterStatus) headline(w io.Writer) {
 	}
 	fmt.Fprintf(w, "%s  %s", strings.ToUpper(s.Verdict), nodes)
 	switch bad := c.Down + c.ReadOnly + c.Unreachable; {
-	case s.Verdict == unknown || s.inferred:
-		fmt.Fprint(w, ".")
 	case c.All == 0:
 		fmt.Fprint(w, ". No queues or topics yet.")
 	case bad+c.AtRisk+c.Damaged+c.Unknown == 0:
@@ -408,8 +406,8 @@ func (s *streamStatus) print(w io.Writer, fullName bool) {
 		leader = fmt.Sprint(s.Leader)
 	}
 	mode := s.Mode
-	if mode == "insync" && s.MinInSync <= 1 || mode == "mirror" && strings.HasPrefix(s.Name, "kafka/") {
-		mode = "insync (min 1)" // nodes before 0.4.0 report a Kafka partition with min.insync.replicas=1 as a mirror
+	if mode == "insync" && s.MinInSync <= 1 {
+		mode = "insync (min 1)"
 	}
 	if s.Changing {
 		mode += " (changing)"

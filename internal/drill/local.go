@@ -54,7 +54,7 @@ type setup struct {
 	volatile   bool // the end of a node's process is a power cut
 	diskFaults bool // nodes obey SetDisk
 	tiered     bool // nodes have a bucket
-	mqtt       bool // nodes listen for MQTT clients; earlier releases lack the flag
+	mqtt       bool // nodes listen for MQTT clients
 	stomp      bool // nodes listen for STOMP clients
 	replicated bool // the cluster has the default number of replicas, instead of one
 }

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -89,37 +88,19 @@ func (c *trio) ends(n int) string {
 }
 
 // connectMQTT connects a persistent session to node 1.
-func (c *trio) connectMQTT(v311 bool) error {
+func (c *trio) connectMQTT() error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
 	defer cancel()
-	conn, err := (&mqttclient.Session{ID: "device", V311: v311, Expiry: time.Hour}).Connect(ctx, c.at(1, 1883))
+	conn, err := (&mqttclient.Session{ID: "device", Expiry: time.Hour}).Connect(ctx, c.at(1, 1883))
 	if err == nil {
 		conn.Disconnect()
 	}
 	return err
 }
 
-// mqttVersion is the cluster version that adds MQTT.
-const mqttVersion = 12
-
-// checkMQTTIsRefused expects the reason "server unavailable". With MQTT 5.0, it must name the required cluster version.
-func (c *trio) checkMQTTIsRefused() {
-	c.t.Helper()
-	for v311, want := range map[bool]string{true: `^CONNACK 0x03$`, false: `^CONNACK 0x88 .*cluster version 12`} {
-		testnodes.Poller{Timeout: time.Minute, Interval: backOffMax}.Eventually(c.t, func() error { // the node may be starting
-			if err := c.connectMQTT(v311); err == nil {
-				c.t.Fatal("an MQTT client is accepted although a node runs an earlier release")
-			} else if !regexp.MustCompile(want).MatchString(err.Error()) {
-				return fmt.Errorf("an MQTT client gets the error %q, want %s", err, want)
-			}
-			return nil
-		})
-	}
-}
-
 func (c *trio) awaitMQTT() {
 	c.t.Helper()
-	testnodes.Poller{Timeout: time.Minute, Interval: backOffMax}.Await(c.t, "MQTT", func() error { return c.connectMQTT(false) })
+	testnodes.Poller{Timeout: time.Minute, Interval: backOffMax}.Await(c.t, "MQTT", c.connectMQTT)
 }
 
 // refusedOnceRaised upgrades a cluster, raises its version, and starts the release before on data that
@@ -138,11 +119,7 @@ func refusedOnceRaised(t *testing.T, older, program string, knows int) {
 	c.start(program, 1, "--mqtt", c.at(1, 1883))
 	c.start(program, 2)
 	c.ready(1, 2)
-	if knows < mqttVersion {
-		c.checkMQTTIsRefused()
-	} else {
-		c.awaitMQTT()
-	}
+	c.awaitMQTT()
 	if out, err := raise(); err == nil || !strings.Contains(out, fmt.Sprint("node 3 supports version ", knows)) {
 		t.Errorf("with a node of the release before: %v\n%s", err, out)
 	}
@@ -163,10 +140,8 @@ func refusedOnceRaised(t *testing.T, older, program string, knows int) {
 	c.awaitMQTT()
 	c.stop(3)
 	c.start(older, 3)
-	// The wording depends on the older release.
-	early := fmt.Sprintf("its format version is %d, this program knows 1", core.ClusterVersion)
-	later := fmt.Sprintf("unsupported format version %d (this release supports 1 to %d", core.ClusterVersion, knows)
-	if said := c.ends(3); !strings.Contains(said, early) && !strings.Contains(said, later) {
+	want := fmt.Sprintf("unsupported format version %d (this release supports 1 to %d", core.ClusterVersion, knows)
+	if said := c.ends(3); !strings.Contains(said, want) {
 		t.Errorf("on data that has seen the newer version: %s", said)
 	}
 	if err := os.RemoveAll(c.data(3)); err != nil {
@@ -176,10 +151,8 @@ func refusedOnceRaised(t *testing.T, older, program string, knows int) {
 		t.Fatal(err)
 	}
 	c.start(older, 3)
-	// The wording depends on which side notices first: the older release itself, or an upgraded peer.
-	own := fmt.Sprintf("the cluster has version %d, and the release on node 3 knows version %d", core.ClusterVersion, knows)
-	peer := fmt.Sprintf("the cluster is at version %d, but the release on node 3 supports up to %d", core.ClusterVersion, knows)
-	if said := c.ends(3); !strings.Contains(said, own) && !strings.Contains(said, peer) {
+	want = fmt.Sprintf("the cluster is at version %d, but the release on node 3 supports up to %d", core.ClusterVersion, knows)
+	if said := c.ends(3); !strings.Contains(said, want) {
 		t.Errorf("on data that has not: %s", said)
 	}
 }

@@ -29,8 +29,8 @@ func (c *trio) channel(n int) *amqp.Channel {
 	return ch
 }
 
-// largeMessagesSurviveARollback checks that an upgraded node replicates large messages to an earlier release, which
-// may not understand fragments, and that this release reads the segments that they are stored in.
+// largeMessagesSurviveARollback checks that an upgraded node replicates large messages to the previous release,
+// and that this release reads the segments that they are stored in.
 func largeMessagesSurviveARollback(t *testing.T, older, program string) {
 	c, queues := newTrio(t), []string{"classic", "quorum"}
 	for n := 1; n <= 3; n++ {

@@ -31,8 +31,7 @@ func shareDescriptors(all int) descriptors {
 // limitFiles shares out what the system allows. The runtime has raised the soft limit to the hard one.
 func limitFiles(log *slog.Logger) descriptors {
 	d := shareDescriptors(openFilesMax())
-	log.Info("open file limit", "max", d.all, "max_client_connections", d.clients,
-		"for clients", d.clients) // the key of earlier releases
+	log.Info("open file limit", "max", d.all, "max_client_connections", d.clients)
 	return d
 }
 

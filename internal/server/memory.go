@@ -123,9 +123,7 @@ func (l *live) limitMemory() limits {
 		shares.tails = min(shares.tails, int(most/16))
 		shares.request = min(shares.request, int(most/4))
 	}
-	inFlight := fmt.Sprintf("%d MiB", shares.budget>>20)
-	l.log.Info("memory limit", "max", fmt.Sprintf("%d MiB", most>>20), "max_in_flight", inFlight,
-		"under way", inFlight) // the key of earlier releases
+	l.log.Info("memory limit", "max", fmt.Sprintf("%d MiB", most>>20), "max_in_flight", fmt.Sprintf("%d MiB", shares.budget>>20))
 	return shares
 }
 

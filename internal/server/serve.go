@@ -462,5 +462,4 @@ func (c *config) linkAddress() string {
 // connectAccount lets the memory account observe the node.
 func (s *server) connectAccount() {
 	s.budget.Account().ObserveState(s.node.StateBytes)
-	observeOlderPeers(s.budget.Account(), s.node.Cluster().Nodes)
 }

@@ -18,9 +18,9 @@ import (
 
 // NodeDetails is what only nodes themselves know: of a node that does not answer nothing is said.
 type NodeDetails struct {
-	DiskFree   *int64      `json:"disk_free,omitempty"`     // bytes
-	DiskTotal  *int64      `json:"disk_total,omitempty"`    // likewise
-	EventLoops int         `json:"event_loops,omitempty"`   // omitted if the node runs a release before 0.4.0
+	DiskFree   *int64      `json:"disk_free,omitempty"`  // bytes
+	DiskTotal  *int64      `json:"disk_total,omitempty"` // likewise
+	EventLoops int         `json:"event_loops,omitempty"`
 	Behind     *int        `json:"copies_behind,omitempty"` // that lack something for long, or are not in sync
 	CatchUp    *CatchingUp `json:"catching_up,omitempty"`   // the same, if there are any
 }

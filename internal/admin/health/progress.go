@@ -217,8 +217,6 @@ func (t *told) leader(st *core.Stream) *core.Survey {
 			about = r.Progress.survey() // of another node, if the leadership moved meanwhile
 		case r.node == st.Leader && r.NotLeader:
 			about = &core.Survey{}
-		case r.node == st.Leader && r.Behind != nil:
-			about = surveyFromLags(st, r.Behind)
 		}
 		for _, m := range st.Members {
 			if m.Node == r.node && r.Local != nil && r.Local.Damage != "" {
@@ -230,25 +228,6 @@ func (t *told) leader(st *core.Stream) *core.Survey {
 		return nil
 	}
 	about.Damaged = damaged
-	return about
-}
-
-// surveyFromLags returns the survey of a leader of an earlier release, which reports only how long replicas lag.
-func surveyFromLags(st *core.Stream, lags []behind) *core.Survey {
-	about := &core.Survey{Leads: true, Held: 2} // 0 is an unknown position, 1 is behind
-	for _, m := range append(slices.Clone(st.Members), st.Witness) {
-		c := core.CopyState{Disk: m.Disk, Last: about.Held, InSync: m.InSync}
-		if i := slices.IndexFunc(lags, func(b behind) bool { return b.Disk == hex(m.Disk) }); i >= 0 {
-			if c.Lag = core.Time(lags[i].Ms) * core.Millisecond; c.Lag >= core.LagLimit {
-				c.Last = 1
-			} else if c.Lag > 0 && st.Witness.Disk != 0 {
-				c.Last = 0 // the leader may have committed with the witness what this replica lacks
-			}
-		}
-		if m.Disk != 0 {
-			about.Copies = append(about.Copies, c)
-		}
-	}
 	return about
 }
 

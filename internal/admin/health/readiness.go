@@ -103,7 +103,7 @@ func (y *initialSync) check(ctx context.Context, c *Checker) error {
 			return err
 		}
 		pending = slices.DeleteFunc(pending, func(st *core.Stream) bool {
-			y.synced[st.ID] = caughtUp(st, self, nodes, local[st.ID], reports.by[st.ID])
+			y.synced[st.ID] = caughtUp(st, self, local[st.ID], reports.by[st.ID])
 			return y.synced[st.ID]
 		})
 		if len(pending) == 0 {
@@ -177,7 +177,7 @@ func mustCatchUp(st *core.Stream, self core.Peer, nodes []core.NodeInfo, awaitEl
 }
 
 // caughtUp reports whether the local replica is in sync and has everything that its leader reported as committed.
-func caughtUp(st *core.Stream, self core.Peer, nodes []core.NodeInfo, local *Ends, reports []from) bool {
+func caughtUp(st *core.Stream, self core.Peer, local *Ends, reports []from) bool {
 	for _, r := range reports {
 		if r.Progress == nil {
 			continue
@@ -194,8 +194,7 @@ func caughtUp(st *core.Stream, self core.Peer, nodes []core.NodeInfo, local *End
 			return local != nil && local.Committed >= r.Local.Committed
 		}
 	}
-	// The first release answers only on its HTTP port, which may be closed to other nodes.
-	return slices.ContainsFunc(nodes, func(n core.NodeInfo) bool { return n.Node == st.Leader && n.Release == "" })
+	return false
 }
 
 // pendingVoters returns the running nodes that do not vote although the metadata lacks one of its first three voters.

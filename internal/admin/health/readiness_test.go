@@ -11,7 +11,6 @@ import (
 func TestReadinessWaitsOnlyForReplicasThatCanCatchUp(t *testing.T) {
 	self := core.Peer{Node: 1, Disk: 1}
 	all, leaderDown := three("alive", "alive", "alive"), three("alive", "dead", "alive")
-	all[1].Release = "1.0"
 	quorum := on("amqp/q/%2F/orders", core.Majority(3), true, 2, 1, 3)
 	for name, c := range map[string]struct{ got, want bool }{
 		"follower":              {mustCatchUp(quorum, self, all, false), true},
@@ -20,9 +19,9 @@ func TestReadinessWaitsOnlyForReplicasThatCanCatchUp(t *testing.T) {
 		"master is down":        {mustCatchUp(on("m", core.Primary(2, core.FlushLazy), false, 2, 1), self, leaderDown, true), false},
 		"leader":                {mustCatchUp(on("l", core.Majority(3), false, 1, 2, 3), self, all, true), false},
 		"no replica here":       {mustCatchUp(on("o", core.Single(core.FlushEach), true, 2), self, all, true), false},
-		"voter behind":          {caughtUp(quorum, self, all, &Ends{Committed: 9}, reportOf(2, 10)), false},
-		"voter caught up":       {caughtUp(quorum, self, all, &Ends{Committed: 10}, reportOf(2, 10)), true},
-		"leader did not answer": {caughtUp(quorum, self, all, &Ends{Committed: 10}, reportOf(3, 10)), false},
+		"voter behind":          {caughtUp(quorum, self, &Ends{Committed: 9}, reportOf(2, 10)), false},
+		"voter caught up":       {caughtUp(quorum, self, &Ends{Committed: 10}, reportOf(2, 10)), true},
+		"leader did not answer": {caughtUp(quorum, self, &Ends{Committed: 10}, reportOf(3, 10)), false},
 	} {
 		if c.got != c.want {
 			t.Errorf("%s: got %v, want %v", name, c.got, c.want)

@@ -43,7 +43,7 @@ func stranded(st *core.Stream, is *Stream, nodes []core.NodeInfo) (Stranded, boo
 	if st.Policy.Raft() {
 		return Stranded{Stream: st.Name}, is.Promise.State == stateDown && st.Witness.Disk == 0
 	}
-	// Releases before 0.10.0 report only their committed offsets.
+	// The committed offsets decide if the ends of the logs are unknown.
 	return Stranded{st.Name, cmp.Or(bestReplica(st, is), best)}, st.Leader == 0
 }
 

@@ -46,7 +46,7 @@ func (c *Checker) ends(ctx context.Context, found []*core.Stream) (map[core.Stre
 const behindFrom = time.Duration(core.LagLimit/core.Millisecond) * time.Millisecond
 
 // ReplicaReport is what a node tells another of one stream: what its own copy holds and, where it leads,
-// which others lack something. Nodes of older releases tell the first within a whole Stream.
+// which others lack something.
 type ReplicaReport struct {
 	ID     core.StreamID `json:"id"`
 	Local  *Ends         `json:"local,omitempty"`
@@ -55,8 +55,7 @@ type ReplicaReport struct {
 	Progress  *progress `json:"progress,omitempty"`
 	NotLeader bool      `json:"not_leader,omitempty"` // it knows of no leader, or does not lead although the metadata says so
 
-	// Led lists the replicated streams that the node leads. Only the report on core.CatalogStream has it, which
-	// releases before 0.5.0 do not send.
+	// Led lists the replicated streams that the node leads. Only the report on core.CatalogStream has it.
 	Led []core.StreamID `json:"led,omitempty"`
 	// Tier is set in the same report, if the node has a bucket.
 	Tier *NodeTier `json:"tier,omitempty"`
@@ -222,8 +221,7 @@ func (c *Checker) gatherWithin(ctx context.Context, wait time.Duration, asked ur
 		if all.add(p.Node, p.V); p.Err != nil {
 			all.mute = append(all.mute, p.Node)
 		}
-		// The first release answers only on its HTTP port, which may be closed; the metadata has to do then.
-		if p.Err == nil || !p.Self && p.Release == "" {
+		if p.Err == nil {
 			all.answered = append(all.answered, p.Node)
 		}
 	}

@@ -134,7 +134,7 @@ func TestReadinessWaitsForEntriesWithoutOffsets(t *testing.T) {
 	ends := &Ends{Committed: 10}
 	for third, want := range map[core.CopyState]bool{upToDate: true, restarted: false} {
 		report := sent(t, ReplicaReport{Local: ends, Progress: progressOf(st, surveyed(upToDate, third))})
-		if got := caughtUp(st, nodes[2].Peer, nodes, ends, []from{report}); got != want {
+		if got := caughtUp(st, nodes[2].Peer, ends, []from{report}); got != want {
 			t.Errorf("replica %+v: got %v, want %v", third, got, want)
 		}
 	}

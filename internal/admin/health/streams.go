@@ -70,7 +70,7 @@ type Ends struct {
 	Damage    string      `json:"damage,omitempty"` // what of it the disk lost
 
 	Rebuild *Rebuild `json:"rebuild,omitempty"`
-	Last    *LogEnd  `json:"last,omitempty"` // without a leader; releases before 0.10.0 do not report it
+	Last    *LogEnd  `json:"last,omitempty"` // without a leader
 }
 
 // QueueState counts a queue's messages and consumers.

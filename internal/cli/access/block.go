@@ -100,10 +100,10 @@ func (c *commands) unblock() *cobra.Command {
 	}
 }
 
-// blockedUsers returns the blocked names. A node of an earlier release has none.
+// blockedUsers returns the blocked names.
 func (c *commands) blockedUsers() ([]auth.BlockedUser, error) {
 	var list admin.BlockedUsers
-	if err := c.Call(http.MethodGet, blockedUsersPath, nil, nil, &list); err != nil && !remote.NotFound(err) {
+	if err := c.Call(http.MethodGet, blockedUsersPath, nil, nil, &list); err != nil {
 		return nil, err
 	}
 	return list.Items, nil

@@ -68,10 +68,7 @@ func (c *commands) showRulesOf(w io.Writer, users []string) error {
 		s.Users = append(s.Users, "User:"+name)
 	}
 	rules, err := c.effectiveRules(s)
-	if remote.NotFound(err) || err == nil && len(rules) == 0 { // nodes of earlier releases do not list rules
-		return nil
-	}
-	if err != nil {
+	if err != nil || len(rules) == 0 {
 		return err
 	}
 	fmt.Fprintln(w, "\nAccess rules for Kafka and RocketMQ:")

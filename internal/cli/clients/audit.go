@@ -131,9 +131,6 @@ func warnAboutAuditResult(query url.Values, log *admin.AuditLog) {
 			term.Warn("%s", warning)
 		}
 	}
-	if len(admin.AuditOperations(query)) > 1 && log.Operations == nil {
-		term.Warn("this node searches for only one operation at a time; call a node that runs release 0.9.0 or later")
-	}
 	if len(log.Items) == 0 {
 		warnAboutAuditUser(query)
 	}
@@ -153,9 +150,7 @@ func exportAuditLog(w io.Writer, client *remote.Client, query url.Values, format
 	}
 	query.Set("format", format)
 	response, err := client.Send(context.Background(), &http.Client{}, http.MethodGet, "audit/export", query, nil)
-	if remote.NotFound(err) {
-		return errors.New("this node cannot export the audit log; call a node that runs release 0.9.0 or later")
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	defer response.Body.Close()

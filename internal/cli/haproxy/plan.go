@@ -90,7 +90,7 @@ func newPlan(cluster []admin.NodeListeners, o options) (*plan, error) {
 	}
 	for _, n := range cluster {
 		if n.Settings == nil {
-			p.warn("node %d is down or runs a release before 0.12.0; assuming that it has the settings of node %d", n.Node, cluster[model].Node)
+			p.warn("node %d is down; assuming that it has the settings of node %d", n.Node, cluster[model].Node)
 			n.Settings = assumeSettings(&n, &cluster[model])
 		}
 		if err := p.addNode(n); err != nil {

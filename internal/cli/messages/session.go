@@ -186,7 +186,7 @@ func (s *session) request(ctx context.Context, route string, request any, read f
 	}
 	for {
 		q := s.query()
-		if route == "fetch" { // not in the body, where an older node would reject it
+		if route == "fetch" {
 			q.Set("bytes", strconv.Itoa(s.sizer.Bytes()))
 		}
 		err := s.post(ctx, route, q, body, readTimeout, read)

@@ -136,10 +136,7 @@ func isUnknownRoute(u *url.URL, resp *http.Response, reason string) bool {
 	if !strings.HasPrefix(u.Path, "/api/trine/") {
 		return false
 	}
-	// The previous release treats a GET of the topics route as a change.
-	expectsBody := resp.Request.Method == http.MethodGet && strings.Contains(reason, "the body is empty")
-	return expectsBody || resp.StatusCode == http.StatusMethodNotAllowed ||
-		resp.StatusCode == http.StatusNotFound && reason == "Not Found"
+	return resp.StatusCode == http.StatusMethodNotAllowed || resp.StatusCode == http.StatusNotFound && reason == "Not Found"
 }
 
 // accessAdvice returns the remedy for a failed login or a denied request.

@@ -80,11 +80,11 @@ func (s status) end(prefix string) string {
 	return "-"
 }
 
-// statuses returns the shovels at path with their exact states. Releases before 0.11.0 do not send trine_state.
+// statuses returns the shovels at path with their exact states.
 func (c *commands) statuses(path string) ([]status, error) {
 	shovels, err := remote.List[status](&c.Client, path)
 	for _, s := range shovels {
-		s["state"] = cmp.Or(s.text("trine_state"), s.text("state"))
+		s["state"] = s.text("trine_state")
 	}
 	return shovels, err
 }
@@ -154,7 +154,7 @@ func (c *commands) fetch(name string) (status, error) {
 	}
 	i := slices.IndexFunc(shovels, func(s status) bool { return s.text("name") == name })
 	if i < 0 {
-		return nil, fmt.Errorf("shovel %q has no status: it has just been deleted, or the node runs an earlier release", name)
+		return nil, fmt.Errorf("shovel %q has no status: it has just been deleted", name)
 	}
 	settings, _ := parameter.Value.(map[string]any)
 	maps.DeleteFunc(settings, func(key string, _ any) bool { return strings.HasSuffix(key, "-uri") })

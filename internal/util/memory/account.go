@@ -22,10 +22,9 @@ type Account struct {
 	replication atomic.Pointer[func() int64]
 	state       atomic.Pointer[func() int64]
 	pools       [UseCount]pool
-	total       atomic.Int64                // of all pools
-	starvedAt   atomic.Pointer[time.Time]   // see ReportStarved
-	olderPeers  atomic.Pointer[func() bool] // see ObserveOlderPeers
-	overdraftMu sync.Mutex                  // serializes the grants of overdrafts; it follows pool.mu
+	total       atomic.Int64              // of all pools
+	starvedAt   atomic.Pointer[time.Time] // see ReportStarved
+	overdraftMu sync.Mutex                // serializes the grants of overdrafts; it follows pool.mu
 }
 
 // source is where the bytes of a reservation are counted. The package comment describes the sources.

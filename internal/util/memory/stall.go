@@ -50,18 +50,11 @@ func (a *Account) ReportStarved() {
 	}
 }
 
-// ObserveOlderPeers sets a function that reports whether any node runs a release that does not report its waiting
-// deliveries. ResponsesAwaited then assumes that they wait once half of the memory is in use.
-func (a *Account) ObserveOlderPeers(exist func() bool) { a.olderPeers.Store(&exist) }
-
 // ResponsesAwaited reports whether other work is waiting for the memory of unread responses. Only then may their
 // clients be disconnected.
 func (a *Account) ResponsesAwaited() bool {
 	if a == nil {
 		return false
-	}
-	if exist := a.olderPeers.Load(); exist != nil && a.Used(Responses) >= int64(a.Limit(Responses)/2) && (*exist)() {
-		return true
 	}
 	at := a.starvedAt.Load()
 	// Small responses never wait. Beyond twice the limit, they take the memory of other uses, which then wait instead.
