@@ -218,7 +218,7 @@ func (c *config) tlsFlags(f *pflag.FlagSet) {
 func (c *config) load(name string, given *pflag.FlagSet) (err error) {
 	var text []byte
 	if name != "" {
-		if text, err = textfile.Read(name, textfile.SmallMax); err != nil {
+		if text, err = textfile.ReadSyntax(name, textfile.SmallMax, textfile.TOML); err != nil {
 			return fmt.Errorf("read configuration: %w", err)
 		}
 	}

@@ -96,8 +96,9 @@ Flags override environment variables, and environment variables override the fil
 
 To specify a list, use comma-separated values in a flag or environment variable, or an array in the file.
 
-This file and the files that it names, such as certificates, passwords and the cluster secret, may be encoded in UTF-8,
-UTF-16 or Windows-1252. A byte order mark and Windows line endings are accepted.
+This file and the files that it names, such as certificates and passwords, must be encoded in UTF-8,
+or in UTF-16 with a byte order mark. Lines end with LF or CRLF. Bytes of another encoding are ignored in a comment, and are an
+error in a value.
 
 | command | purpose |
 |---|---|

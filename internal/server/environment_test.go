@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/pflag"
 	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 
 	kafka "trine/internal/protocol/kafka/setup"
@@ -74,8 +73,7 @@ func TestAConfigurationReadsTheSameHoweverItWasSaved(t *testing.T) {
 	const text = "# Büro\nrack = \"Köln\"\nnode = 4\n"
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	for name, how := range map[string]encoding.Encoding{"UTF-8": encoding.Nop, "UTF-8 with a mark": unicode.UTF8BOM,
-		"Windows-1252": charmap.Windows1252, "UTF-16": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
-		"UTF-16 without a mark":     unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
+		"UTF-16":                    unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
 		"UTF-16 of another machine": unicode.UTF16(unicode.BigEndian, unicode.UseBOM)} {
 		for _, s := range []string{text, crlf} {
 			b, err := how.NewEncoder().Bytes([]byte(s))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"regexp"
 	"strings"
 
 	"trine/internal/util/textfile"
@@ -29,10 +30,13 @@ func (s *source) findPackaged() bool {
 	return true
 }
 
+// environmentSyntax finds the comments in an EnvironmentFile, for textfile.Check.
+var environmentSyntax = regexp.MustCompile(`(?m)^[ \t]*([#;][^\r\n]*)`)
+
 // importEnvironment sets the variables of a systemd EnvironmentFile that configure a node, unless they are already set.
 // The file need not exist.
 func importEnvironment(name string) error {
-	text, err := textfile.Read(name, textfile.SmallMax)
+	text, err := textfile.ReadSyntax(name, textfile.SmallMax, environmentSyntax)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -153,7 +153,7 @@ func readSecret(flag, file, variable string) (string, error) {
 
 // decodeSecret returns a secret as the text that an editor shows. It returns a binary secret unchanged.
 func decodeSecret(raw string) string {
-	text := strings.TrimFunc(string(textfile.Decode([]byte(raw))), func(r rune) bool {
+	text := strings.TrimFunc(textfile.DecodeSecret([]byte(raw)), func(r rune) bool {
 		return unicode.IsSpace(r) || r == unicode.ReplacementChar // secret.Clean can remove half of a UTF-16 line feed
 	})
 	isBinary := func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) || r == unicode.ReplacementChar }

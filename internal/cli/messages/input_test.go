@@ -36,7 +36,7 @@ func TestScannerSplitsTextAndExactBytes(t *testing.T) {
 		{"", "\xef\xbb\xbfa\r\nb\r\n", []string{"a", "b"}},
 		{"", "\xff\xfe\xe9\x00\r\x00\n\x00", []string{"é"}},
 		{"", "\xef\xffa\n", []string{"\xef\xffa"}},
-		{"", "a\rb\r", []string{"a", "b"}},
+		{"", "a\rb\n", []string{"a\rb"}},
 		{"\n", "\xef\xbb\xbfa\r\n", []string{"\xef\xbb\xbfa\r"}},
 		{"--", "a-b--\n--c-", []string{"a-b", "\n", "c-"}},
 	} {

@@ -50,7 +50,7 @@ func Produce() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&c.format, "format", formatRaw, "input format: raw (message bodies) or json (one object per line, as trine consume prints)")
 	f.StringVarP(&c.delimiterText, "delimiter", "D", "", `message separator, such as '\0'; the input is then read as exact bytes `+
-		"(default: LF, CRLF or CR line endings)")
+		"(default: LF or CRLF line endings)")
 	f.StringVarP(&c.keyDelimiterText, "key-delimiter", "K", "", "separator between the key and the body of each message")
 	f.StringVarP(&c.key, "key", "k", "", "key of all messages; messages with the same key go to the same partition")
 	f.StringArrayVarP(&c.headers, "header", "H", nil, "message header as NAME=VALUE (repeatable)")

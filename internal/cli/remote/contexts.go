@@ -214,7 +214,7 @@ func ExpandHome(name string) string {
 }
 
 func readContexts(path string) (*Contexts, error) {
-	text, err := textfile.Read(path, textfile.SmallMax)
+	text, err := textfile.ReadSyntax(path, textfile.SmallMax, textfile.TOML)
 	if err != nil {
 		return nil, fmt.Errorf("failed to read the contexts file: %w", err)
 	}

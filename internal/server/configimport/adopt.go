@@ -90,7 +90,7 @@ func (r *Result) With(s Status) []*Line {
 
 // readSettings returns the text of a configuration file, or an error if its format cannot be converted.
 func readSettings(name string) (string, error) {
-	b, err := textfile.Read(name, textfile.SmallMax)
+	b, err := textfile.ReadUnchecked(name, textfile.SmallMax)
 	if err != nil {
 		return "", err
 	}

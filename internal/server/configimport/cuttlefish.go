@@ -17,6 +17,7 @@ var (
 	confInclude = regexp.MustCompile(`\A[ \t]*include[ \t]+([\w.*/-]+)[ \t]*(?:#.*)?(?:\n|\z)`)
 	confSetting = regexp.MustCompile(`\A[ \t]*((?:\\\.|[\w-])+(?:\.(?:\\\.|[\w-])+)*)[ \t]*=[ \t]*` +
 		`(?:'''((?s:.*?))'''|'([^']*)'|([^#\n]*[^#\s]))[ \t]*(?:#.*)?(?:\n|\z)`)
+	confSyntax = regexp.MustCompile(`=[ \t]*(?:'''(?s:.*?)'''|'[^']*')|(#[^\r\n]*)`) // see textfile.Check
 )
 
 // includedFilesMax stops include directives that form a cycle.
@@ -32,14 +33,14 @@ func (c *converter) loadRabbitMQ(name, text string) error {
 	if err := p.include(dir, "conf.d/*.conf"); err != nil {
 		return err
 	}
-	switch b, err := textfile.Read(filepath.Join(dir, "enabled_plugins"), textfile.SmallMax); {
+	switch b, err := textfile.ReadUnchecked(filepath.Join(dir, "enabled_plugins"), textfile.SmallMax); {
 	case err == nil:
 		c.enabledPlugins = parseEnabledPlugins(b)
 	case !os.IsNotExist(err):
 		return err
 	}
 	for _, f := range companionFiles {
-		b, err := textfile.Read(filepath.Join(dir, f.name), textfile.SmallMax)
+		b, err := textfile.ReadUnchecked(filepath.Join(dir, f.name), textfile.SmallMax)
 		if err != nil && !os.IsNotExist(err) {
 			return err
 		}
@@ -75,6 +76,9 @@ type confParser struct {
 }
 
 func (p *confParser) parse(name, text string) error {
+	if _, err := textfile.Check(name, []byte(text), confSyntax); err != nil {
+		return err
+	}
 	for number := 1; text != ""; {
 		var m []string
 		if m = confSetting.FindStringSubmatch(text); m != nil {

@@ -179,7 +179,7 @@ func (m *mounts) readPlugins() {
 	if m.ignores(name) || selected == "" && !m.exists(name) {
 		return
 	}
-	text, err := textfile.Read(m.rabbit.path(name), textfile.SmallMax)
+	text, err := textfile.ReadUnchecked(m.rabbit.path(name), textfile.SmallMax)
 	if err != nil {
 		m.other.implied(name).warn(describeReadError(err))
 	}
@@ -202,7 +202,7 @@ func (m *mounts) refuseUnsupported() {
 			continue
 		}
 		checked = append(checked, name)
-		text, err := textfile.Read(m.rabbit.path(name), textfile.SmallMax)
+		text, err := textfile.ReadUnchecked(m.rabbit.path(name), textfile.SmallMax)
 		if err != nil {
 			m.refuse(name, describeReadError(err))
 		} else if f.significant.Match(text) {

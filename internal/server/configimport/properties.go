@@ -7,11 +7,19 @@ import (
 	"strings"
 
 	"github.com/magiconair/properties"
+
+	"trine/internal/util/textfile"
 )
+
+// propertiesSyntax is for textfile.Check. A line that continues another one is not a comment.
+var propertiesSyntax = regexp.MustCompile(`(?m)\\(?s:.)[ \t\f]*[#!]?|^[ \t\f]*([#!][^\r\n]*)`)
 
 // parseProperties reads the format of java.util.Properties. The library splits and unescapes each logical line.
 // Lines are joined here, because the library reports no line numbers and does not continue a key.
 func (c *converter) parseProperties(name, text string) error {
+	if _, err := textfile.Check(name, []byte(text), propertiesSyntax); err != nil {
+		return err
+	}
 	const space = " \t\f"
 	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
 	lines := strings.Split(text, "\n")

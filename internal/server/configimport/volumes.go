@@ -40,7 +40,7 @@ type mountTable []mount
 
 // readMountTable returns an empty table on systems other than Linux.
 func readMountTable(root string) (table mountTable) {
-	text, _ := textfile.Read(filepath.Join(root, "/proc/self/mountinfo"), textfile.LargeMax)
+	text, _ := textfile.ReadUnchecked(filepath.Join(root, "/proc/self/mountinfo"), textfile.LargeMax)
 	for line := range strings.Lines(string(text)) {
 		before, fileSystem, _ := strings.Cut(line, " - ")
 		if fields := strings.Split(before, " "); len(fields) >= 6 {

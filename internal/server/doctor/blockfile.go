@@ -18,7 +18,7 @@ var blockToken = regexp.MustCompile(`[#!].*|"[^"\n]*"|[{}\n]|[^\s{}]+`)
 
 // readBlocks returns a block whose children are the statements of a file.
 func readBlocks(name string) (*block, error) {
-	text, err := textfile.Read(name, textfile.SmallMax)
+	text, err := textfile.ReadUnchecked(name, textfile.SmallMax)
 	return parseBlocks(string(text)), err
 }
 

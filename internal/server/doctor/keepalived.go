@@ -153,7 +153,7 @@ func (e *examination) notifyScripts(instance *block, floating netip.Addr) {
 		case err == nil && info.Mode()&0o111 == 0:
 			e.warn(ofKeepalived, "run chmod 755 "+script+", and systemctl restart keepalived", "%s is not executable"+slowFailover, script)
 		}
-		text, _ := textfile.Read(script, textfile.SmallMax) // it may be another program, or only for root
+		text, _ := textfile.ReadUnchecked(script, textfile.SmallMax) // it may be another program, or only for root
 		m := tickleFilter.FindStringSubmatch(string(text))
 		if m == nil {
 			continue

@@ -46,7 +46,11 @@ func (s *nodeSettings) peers() map[int]netip.Addr {
 func (p *plan) checkNode() error {
 	file := p.files[0]
 	var old nodeSettings
-	if err := toml.Unmarshal(textfile.Decode([]byte(file.old)), &old); err != nil {
+	text, err := textfile.Check(nodeFile, textfile.Decode([]byte(file.old)), textfile.TOML)
+	if err != nil {
+		return err
+	}
+	if err := toml.Unmarshal(text, &old); err != nil {
 		return fmt.Errorf("read %s: %w; for details, run trine config check %[1]s", nodeFile, err)
 	}
 	p.hasData = node.Formed(p.host.path(cmp.Or(old.Data, dataDir)))
@@ -155,13 +159,13 @@ func (p *plan) checkPeersWithoutTLS() error {
 
 // checkSecret returns an error unless the machine has a valid cluster secret.
 func (p *plan) checkSecret() error {
-	text, err := textfile.Read(p.host.path(secretFile), textfile.SmallMax)
+	text, err := textfile.ReadSecret(p.host.path(secretFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s does not exist. Copy it from another machine of the cluster. On the first machine, generate it:\n"+
 			"  (umask 077; trine secret new > %[1]s)", secretFile)
 	}
 	if err == nil {
-		_, err = secret.Clean(string(text))
+		_, err = secret.Clean(text)
 	}
 	if err != nil {
 		return fmt.Errorf("read %s: %w", secretFile, err)

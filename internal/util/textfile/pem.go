@@ -1,6 +1,10 @@
 package textfile
 
-import "crypto/tls"
+import (
+	"bytes"
+	"crypto/tls"
+	"fmt"
+)
 
 // ReadPEM is like Read for certificates and keys. It allows binary data, which some tools write around PEM blocks.
 func ReadPEM(name string) ([]byte, error) {
@@ -8,7 +12,10 @@ func ReadPEM(name string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Decode(b), nil
+	if b = Decode(b); bytes.Contains(b, []byte("B\x00E\x00G\x00I\x00N")) {
+		return nil, fmt.Errorf("%s is UTF-16 without a byte order mark; save it as UTF-8", name)
+	}
+	return b, nil
 }
 
 // ReadKeyPair is like tls.LoadX509KeyPair, but reads the files with ReadPEM.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
@@ -16,10 +17,14 @@ import (
 )
 
 var encodings = map[string]encoding.Encoding{
-	"UTF-8":                   encoding.Nop,
-	"UTF-8 with a mark":       unicode.UTF8BOM,
-	"UTF-16LE with a mark":    unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
-	"UTF-16BE with a mark":    unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
+	"UTF-8":                encoding.Nop,
+	"UTF-8 with a mark":    unicode.UTF8BOM,
+	"UTF-16LE with a mark": unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
+	"UTF-16BE with a mark": unicode.UTF16(unicode.BigEndian, unicode.UseBOM),
+}
+
+// guessedEncodings are accepted only for a cluster secret.
+var guessedEncodings = map[string]encoding.Encoding{
 	"UTF-16LE without a mark": unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM),
 	"UTF-16BE without a mark": unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM),
 	"Windows-1252":            charmap.Windows1252,
@@ -36,7 +41,7 @@ func writeFile(t *testing.T, content string) string {
 func TestAllEncodingsGiveTheSameText(t *testing.T) {
 	const first, text = " pässword €", " pässword €\n\nsecond\n"
 	for name, e := range encodings {
-		for _, ending := range []string{"\n", "\r\n", "\r"} {
+		for _, ending := range []string{"\n", "\r\n"} {
 			saved, err := e.NewEncoder().String(strings.ReplaceAll(text, "\n", ending))
 			if err != nil {
 				t.Fatal(err)
@@ -88,14 +93,14 @@ func TestFirstLineDoesNotWaitForMoreInput(t *testing.T) {
 	}
 }
 
-func TestLineScannerSplitsAtCROnlyWithoutLF(t *testing.T) {
+func TestLineScannerKeepsLoneCR(t *testing.T) {
 	const limit = 8
 	for input, want := range map[string][]string{
-		"a\rb\r\rc":            {"a", "b", "", "c"},
-		"a\r":                  {"a"},
-		"a\rb\nc\rd":           {"a\rb", "c\rd"},
-		"ab\rcd\ref\rg\r\nh\n": {"ab", "cd", "ef", "g", "h"},
-		"a\x00\xe9\x00\n":      {"a\x00\xe9\x00"},
+		"a\rb\r\rc":       {"a\rb\r\rc"},
+		"a\rb\nc\rd":      {"a\rb", "c\rd"},
+		"a\r\n\nb\n":      {"a", "", "b"},
+		"\xff\x01\xe9\n":  {"\xff\x01\xe9"},
+		"a\x00\xe9\x00\n": {"a\x00\xe9\x00"},
 	} {
 		for _, r := range []io.Reader{strings.NewReader(input), iotest.OneByteReader(strings.NewReader(input))} {
 			var got []string
@@ -105,6 +110,56 @@ func TestLineScannerSplitsAtCROnlyWithoutLF(t *testing.T) {
 			}
 			if scanner.Err() != nil || !slices.Equal(got, want) {
 				t.Errorf("%q: got %q, %v; want %q", input, got, scanner.Err(), want)
+			}
+		}
+	}
+}
+
+func TestOtherEncodingsAreRefusedWithTheCause(t *testing.T) {
+	const unmarked, invalid = "UTF-16 without a byte order mark", "line 1: invalid character encoding"
+	for content, want := range map[string]string{"a\x00\n\x00": unmarked, "\x00a\x00\n": unmarked, "p\xe4ss\n": invalid,
+		"\ufeffp\xe4ss\n": invalid, "\xff\xfe\x00\xd8a\x00\n\x00": invalid, "a\rb\n": "line 1: carriage return"} {
+		file := writeFile(t, content)
+		_, err1 := Read(file, SmallMax)
+		_, err2 := ReadPassword(file)
+		_, err3 := FirstLine(strings.NewReader(content))
+		for i, err := range []error{err1, err2, err3} {
+			if err == nil || !strings.Contains(err.Error(), want) || i < 2 && !strings.Contains(err.Error(), file) {
+				t.Errorf("%q, reader %d: got %v, want %q", content, i, err, want)
+			}
+		}
+	}
+	pem, _ := guessedEncodings["UTF-16LE without a mark"].NewEncoder().String("-----BEGIN CERTIFICATE-----\n")
+	if _, err := ReadPEM(writeFile(t, pem)); err == nil || !strings.Contains(err.Error(), unmarked) {
+		t.Errorf("PEM: got %v", err)
+	}
+}
+
+func TestUndecodableBytesAreAllowedOnlyInComments(t *testing.T) {
+	for text, wantError := range map[string]bool{
+		"# B\xfcro, it's\na = 1 # \xfc":   false,
+		"a = '\"'\nb = \"\\\\\" # \xfc\n": false,
+		"# \xfc\na = \"K\xf6ln\"":         true,
+		"\na = \"\\\" # \xfc\"":           true,
+		"\na = '# \xfc'":                  true,
+		"a = \"\"\"\n# \xfc\"\"\"":        true,
+	} {
+		got, err := Check("file", []byte(text), TOML)
+		if wantError && (err == nil || !strings.Contains(err.Error(), "file, line 2")) || !wantError && (err != nil || !utf8.Valid(got)) {
+			t.Errorf("%q: got %q, %v", text, got, err)
+		}
+	}
+}
+
+func TestSecretIsTheSameInAllEncodings(t *testing.T) {
+	const text = "pässword €\nsecond\n"
+	for _, all := range []map[string]encoding.Encoding{encodings, guessedEncodings} {
+		for name, e := range all {
+			for _, ending := range []string{"\n", "\r\n", "\r"} {
+				saved, _ := e.NewEncoder().String(strings.ReplaceAll(text, "\n", ending))
+				if got := DecodeSecret([]byte(saved)); got != text {
+					t.Errorf("%s with %q: got %q", name, ending, got)
+				}
 			}
 		}
 	}

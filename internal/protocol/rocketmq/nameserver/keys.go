@@ -98,9 +98,9 @@ type namespaces struct {
 // OpenFile reads a table. Its file appears with the first key.
 func OpenFile(path string) (*File, error) {
 	f, n := &File{path: path}, &namespaces{}
-	b, err := os.ReadFile(path)
+	b, err := textfile.Read(path, textfile.LargeMax)
 	if err == nil {
-		err = json.Unmarshal(textfile.Decode(b), n)
+		err = json.Unmarshal(b, n)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read key-value table %q: %w", path, err)
