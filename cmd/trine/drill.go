@@ -62,8 +62,8 @@ func drillCommand() *cobra.Command {
 	f.BoolVar(&o.All, "all", false, "test all modes and faults")
 	f.IntVar(&o.Rate, "rate", 2000, "total messages per second, across all modes that share a cluster")
 	f.IntVar(&o.Runs, "runs", 1, "number of times to inject each fault")
-	f.DurationVar(&o.Hold, "hold-followers", 0, "replication delay to add before the fault, so that followers lag behind the target node")
-	f.DurationVar(&o.Silence, "silence", 5*time.Second, "duration of pauses, network partitions and connection resets")
+	term.DurationVar(f, &o.Hold, "hold-followers", 0, "replication delay to add before the fault, so that followers lag behind the target node")
+	term.DurationVar(f, &o.Silence, "silence", 5*time.Second, "duration of pauses, network partitions and connection resets")
 	partialFaultFlags(f, &o)
 	f.StringVar(&o.Older, "upgrade-from", "", "binary of an earlier release, for the upgrade and downgrade faults")
 	f.StringVar(&o.Peer, "peer", "", "script that starts another broker to test instead of Trine")
@@ -110,13 +110,13 @@ const partialFaultsHelp = "Partial faults (disk-*, cut-*, zone-* and bucket-*) a
 	"are injected into each zone in turn, --runs times per zone.\n\n"
 
 func partialFaultFlags(f *pflag.FlagSet, o *drill.Options) {
-	f.DurationVar(&o.Duration, "duration", 0, "duration of a partial fault (default 10s)")
+	term.DurationVar(f, &o.Duration, "duration", 0, "duration of a partial fault (default 10s)")
 	f.BoolVar(&o.MetadataLeader, "metadata-leader", false, "inject partial faults into the metadata leader")
 	f.IntVar(&o.Topology.Nodes, "nodes", 0, "cluster size for the disk-*, cut-* and zone-* faults, 3 to 9 (default 3)")
 	f.IntVar(&o.Topology.Zones, "zones", 0, "number of zones over which the nodes are spread")
 	f.BoolVar(&o.Topology.Witness, "witness", false, "run the last node as a witness in its own zone")
 	f.BoolVar(&o.Topology.Grow, "grow", false, "start with three nodes in one zone; add the others after creating queues and topics")
-	f.DurationVar(&o.Topology.Latency, "zone-latency", 0, "network delay between zones, in each direction")
+	term.DurationVar(f, &o.Topology.Latency, "zone-latency", 0, "network delay between zones, in each direction")
 }
 
 // addressFlag adds --address. Its default depends on the process ID, so that concurrent drills do not collide.

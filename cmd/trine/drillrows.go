@@ -62,11 +62,11 @@ func rowsCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&faults, "fault", rows.Faults, "faults to inject, each in a new cluster")
-	f.DurationVar(&o.Before, "before", 5*time.Second, "how long to generate load before the fault")
-	f.DurationVar(&o.Away, "away", 100*time.Second, "duration of a network partition or a pause")
-	f.DurationVar(&o.Down, "down", 16*time.Second, "delay before a stopped node is restarted")
-	f.DurationVar(&o.After, "after", 20*time.Second, "how long to generate load after the node is restored")
-	f.DurationVar(&o.Patient, "patience", 5*time.Second, "timeout after which a client switches to another node")
+	term.DurationVar(f, &o.Before, "before", 5*time.Second, "how long to generate load before the fault")
+	term.DurationVar(f, &o.Away, "away", 100*time.Second, "duration of a network partition or a pause")
+	term.DurationVar(f, &o.Down, "down", 16*time.Second, "delay before a stopped node is restarted")
+	term.DurationVar(f, &o.After, "after", 20*time.Second, "how long to generate load after the node is restored")
+	term.DurationVar(f, &o.Patient, "patience", 5*time.Second, "timeout after which a client switches to another node")
 	f.StringVar(&keep, "keep", "", "directory in which to keep data and logs")
 	addressFlag(f, &o.Base)
 	return cmd

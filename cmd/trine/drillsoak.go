@@ -67,8 +67,8 @@ func soakCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.Uint64Var(&o.Seed, "seed", 0, "seed for the cluster layout and the faults (default: random)")
-	f.DurationVar(&o.Duration, "duration", 10*time.Minute, "minimum duration of the fault schedule; the last faults can take a minute longer")
-	f.DurationVar(&o.MaxStop, "max-stop", drill.DefaultMaxStop, "longest permitted stop of a client, in addition to its own timeouts")
+	term.DurationVar(f, &o.Duration, "duration", 10*time.Minute, "minimum duration of the fault schedule; the last faults can take a minute longer")
+	term.DurationVar(f, &o.MaxStop, "max-stop", drill.DefaultMaxStop, "longest permitted stop of a client, in addition to its own timeouts")
 	f.StringVar(&o.Keep, "keep", "", "empty directory in which to keep data and logs")
 	return cmd
 }

@@ -51,9 +51,9 @@ func (c *client) repairAfterCommand() *cobra.Command {
 func (c *client) repairAfter(args []string) (r health.RepairAfter, err error) {
 	ask := admin.SetRepairAfter{AfterMs: new(int64)}
 	if len(args) > 0 && args[0] != "off" {
-		d, err := time.ParseDuration(args[0])
+		d, err := term.ParseDuration(args[0])
 		if err != nil || d == 0 || d%time.Millisecond != 0 {
-			return r, fmt.Errorf("invalid duration %q (use seconds, minutes or hours, such as 90s, 30m or 48h, or off)", args[0])
+			return r, fmt.Errorf("invalid duration %q (use a unit, such as 90s, 30m, 12h or 2d, or off)", args[0])
 		}
 		if *ask.AfterMs = d.Milliseconds(); core.CheckRepairDelay(*ask.AfterMs) != nil {
 			return r, fmt.Errorf("duration %q is out of range (use %s to %s, or off)", args[0],

@@ -22,6 +22,7 @@ import (
 	"trine/internal/backup"
 	"trine/internal/backup/archive"
 	"trine/internal/cli/term"
+	"trine/internal/util/atomicfile"
 	"trine/internal/util/english"
 )
 
@@ -203,7 +204,7 @@ func (f *backupFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// keep gives the file its name.
+// keep gives the file its name. Unlike atomicfile.Commit, it does not replace another backup.
 func (f *backupFile) keep() error {
 	if f.path == "-" {
 		return nil
@@ -224,19 +225,12 @@ func (f *backupFile) keep() error {
 			return err
 		}
 	}
-	d, err := os.Open(filepath.Dir(f.path))
-	if err != nil {
-		return err
-	}
-	defer d.Close()
-	_ = d.Sync() // not every file system does that
-	return nil
+	return atomicfile.SyncDir(filepath.Dir(f.path))
 }
 
 func (f *backupFile) discard() {
 	if f.path != "-" {
-		f.Close()
-		os.Remove(f.Name())
+		atomicfile.Discard(f.File)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"text/tabwriter"
 	"time"
 
 	"trine/internal/cli/term"
@@ -71,7 +70,7 @@ func (w *wrote) print() {
 	if len(w.Contents) == 0 {
 		return
 	}
-	t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
+	t := term.Columns(term.Stdout)
 	fmt.Fprintln(t, "\nKIND\tVHOST\tNAME\tPARTITIONS\tMESSAGES\tSIZE")
 	for _, s := range w.Contents {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%s\n", s.Kind, term.Text(s.Host), term.Text(s.Name), s.Parts, s.Messages,

@@ -48,7 +48,7 @@ func CheckCommand() *cobra.Command {
 		},
 	}
 	c.Flags(cmd)
-	cmd.Flags().DurationVar(&c.HTTP.Timeout, "timeout", 10*time.Second, "request timeout")
+	term.DurationVar(cmd.Flags(), &c.HTTP.Timeout, "timeout", 10*time.Second, "request timeout")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	cmd.Flags().BoolVar(&ready, "ready", false, "check only that the node is serving clients (for container probes)")
 	return cmd

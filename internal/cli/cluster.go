@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"fmt"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -78,7 +77,7 @@ func printCluster(v *admin.Cluster, asJSON bool) error {
 	if v.Next != 0 {
 		term.Printf("Run `trine cluster raise` to raise it to %d once every node supports that version.\n", v.Next)
 	}
-	t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
+	t := term.Columns(term.Stdout)
 	fmt.Fprintln(t, "\nNODE\tSTATE\tRELEASE\tMAX VERSION")
 	for _, n := range v.Nodes {
 		state := "down"

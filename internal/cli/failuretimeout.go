@@ -48,7 +48,7 @@ func (c *client) failureTimeout(args []string) (t health.FailureTimeout, err err
 		err = c.Call("GET", "cluster", nil, nil, &v)
 		return v.FailureTimeout, err
 	}
-	d, err := time.ParseDuration(args[0])
+	d, err := term.ParseDuration(args[0])
 	if err != nil || d%time.Millisecond != 0 {
 		return t, fmt.Errorf("invalid duration %q (use a unit, such as 5s or 2500ms)", args[0])
 	}

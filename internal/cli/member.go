@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -46,7 +45,7 @@ func nodeListCommand() *cobra.Command {
 			if asJSON {
 				return term.PrintJSON(all)
 			}
-			t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
+			t := term.Columns(term.Stdout)
 			fmt.Fprintln(t, "NODE\tSTATE\tRELEASE\tLEADERS\tREPLICAS\tEVENT LOOPS\tVOTER\tRACK\tADDRESS\tDISK")
 			for _, n := range all {
 				votes := "-"

@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -117,7 +116,7 @@ func listShared(all []admin.Shared) error {
 		term.Println("No shares.")
 		return nil
 	}
-	t := tabwriter.NewWriter(term.Stdout, 0, 4, 2, ' ', 0)
+	t := term.Columns(term.Stdout)
 	fmt.Fprintln(t, "SOURCE\tSHARED AS\tPARTITIONS")
 	for _, s := range all {
 		fmt.Fprintf(t, "%s\t%s\t%d\n", term.Text(s.Name), term.Text(s.With), s.Logs)

@@ -7,7 +7,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"trine/internal/admin"
@@ -28,7 +27,7 @@ func (s *clusterStatus) screen(o *statusOptions) []byte {
 		fmt.Fprintln(&b, s.Role.Text)
 	}
 	s.causes(&b)
-	t := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
+	t := term.Columns(&b)
 	fmt.Fprintln(t, "\nNODE\tSTATE\tMETADATA\tRACK\tLEADERS\tREPLICAS\tCATCHING UP\tADDRESS")
 	for i := range s.Nodes {
 		s.node(t, &s.Nodes[i])
@@ -129,7 +128,7 @@ func (s *clusterStatus) zones(b *bytes.Buffer) {
 		}
 		return term.List(all)
 	}
-	t := tabwriter.NewWriter(b, 0, 4, 2, ' ', 0)
+	t := term.Columns(b)
 	for i := range s.Zones {
 		z := &s.Zones[i]
 		if i == 0 {
@@ -266,7 +265,7 @@ var headings = map[string]string{"down": "DOWN", "read_only": "READ ONLY", "elec
 
 // looks prints the queues and topics that need a look.
 func (s *clusterStatus) looks(b *bytes.Buffer, o *statusOptions) {
-	t, under := tabwriter.NewWriter(b, 0, 4, 2, ' ', 0), ""
+	t, under := term.Columns(b), ""
 	for _, l := range separateInternal(s.Look, o.atRisk) {
 		if l.State == "single" && !o.atRisk {
 			continue
@@ -360,7 +359,7 @@ func (s *clusterStatus) streams(b *bytes.Buffer, fullNames bool) {
 		b.WriteString("\nNo matching queues or partitions.\n")
 		return
 	}
-	t := tabwriter.NewWriter(b, 0, 4, 2, ' ', 0)
+	t := term.Columns(b)
 	header := "\nKIND\tNAME\tMODE\tLEADER\tEPOCH\tIN SYNC\tREPLICAS (LAG)"
 	if fullNames {
 		header += "\tINTERNAL NAME"

@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"strings"
 	"sync/atomic"
-	"time"
 
+	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/util/textfile"
 	"trine/internal/util/ticks"
@@ -26,7 +26,7 @@ func followClockOffset(ctx context.Context, file string, log *slog.Logger) (func
 		if err != nil {
 			return err
 		}
-		offset, err := time.ParseDuration(cmp.Or(strings.TrimSpace(string(text)), "0"))
+		offset, err := term.ParseDuration(cmp.Or(strings.TrimSpace(string(text)), "0"))
 		if err == nil {
 			offsetMs.Store(offset.Milliseconds())
 		}

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -395,7 +394,7 @@ func (d *devCluster) table(nodes []config) string {
 		}
 	}
 	var b strings.Builder
-	t := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
+	t := term.Columns(&b)
 	fmt.Fprintf(t, "%s\n%s\n", header, strings.Join(rows, "\n"))
 	t.Flush()
 	return b.String()

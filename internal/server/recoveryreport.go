@@ -3,7 +3,6 @@ package server
 import (
 	"fmt"
 	"io"
-	"text/tabwriter"
 	"time"
 
 	"trine/internal/cli/term"
@@ -109,7 +108,7 @@ func printReport(out io.Writer, r *recovery.Report) error {
 	if len(r.Streams) == 0 {
 		return nil
 	}
-	t := tabwriter.NewWriter(out, 0, 4, 2, ' ', 0)
+	t := term.Columns(out)
 	fmt.Fprintln(t, "NAME\tMODE\tSTATE\tCOMPLETE TO\tEND\tLAST MESSAGE\tNODE\tREASON")
 	for state := recovery.Lost; state >= recovery.Complete; state-- {
 		for i := range r.Streams {

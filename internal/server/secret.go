@@ -18,6 +18,7 @@ import (
 	"trine/internal/journal/vfs"
 	"trine/internal/node"
 	"trine/internal/node/secret"
+	"trine/internal/util/atomicfile"
 	"trine/internal/util/textfile"
 )
 
@@ -197,21 +198,11 @@ func writeSecret(dir, text string) error {
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return fmt.Errorf("open data directory: %w", err)
 	}
-	f, err := os.CreateTemp(dir, secretName+".*.tmp") // 0600
-	if err != nil {
-		return fmt.Errorf("write secret: %w", err)
-	}
-	defer os.Remove(f.Name()) // where it did not get its name
-	vfs.InheritOwner(f.Name())
-	_, err = f.WriteString(text + "\n")
+	name := filepath.Join(dir, secretName)
+	f, err := atomicfile.Stage(name, []byte(text+"\n"), 0o600)
 	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), filepath.Join(dir, secretName))
-	}
-	if err == nil {
-		err = vfs.OSFS().SyncDir(dir)
+		vfs.InheritOwner(f.Name())
+		err = atomicfile.Commit(f, name)
 	}
 	if err != nil {
 		return fmt.Errorf("write secret: %w", err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"trine/internal/cli/term"
 	"trine/internal/service/tier"
 	"trine/internal/service/tier/s3"
 )
@@ -86,7 +87,7 @@ func (t *tierConfig) options() (opt tier.Options, err error) {
 	if err != nil {
 		return opt, err
 	}
-	if opt.UploadInterval, err = time.ParseDuration(t.UploadInterval); err != nil || opt.UploadInterval <= 0 {
+	if opt.UploadInterval, err = term.ParseDuration(t.UploadInterval); err != nil || opt.UploadInterval <= 0 {
 		return opt, fmt.Errorf("invalid --tier-upload-interval %q (use a positive duration such as 10m or 1h)", t.UploadInterval)
 	}
 	if t.UploadRate != "" {

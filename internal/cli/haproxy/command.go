@@ -67,7 +67,7 @@ func Command(planned func(file string) ([]admin.NodeListeners, error)) *cobra.Co
 	f.BoolVar(&o.container, "container", false, "configure HAProxy for its own container: listen on all addresses, and follow the nodes' DNS records")
 	f.StringVar(&output, "output", "", "file to write instead of standard output")
 	f.IntVar(&nodes, "nodes", 1, "minimum number of nodes that must have joined the cluster, not counting witnesses")
-	f.DurationVar(&wait, "wait", 0, "time to wait for the cluster and for --nodes, such as 5m")
+	term.DurationVar(f, &wait, "wait", 0, "time to wait for the cluster and for --nodes, such as 5m")
 	f.StringVar(&file, "from-config", "", "configuration file of one node to read instead of asking the cluster; all its peers "+
 		"are assumed to have the same settings")
 	f.BoolVar(&follow, "follow", false, "keep running, update --output whenever the cluster changes, and reload HAProxy; "+

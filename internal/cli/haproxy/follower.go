@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/util/atomicfile"
 	"trine/internal/util/ctxtime"
 	"trine/internal/util/generated"
 )
@@ -152,7 +154,7 @@ func (f *follower) update(ctx context.Context) error {
 	err = f.master.reload(running)
 	if errors.Is(err, errRejected) { // with that file, HAProxy would not start after a reboot
 		f.rejected, f.rejectedAt, f.unloaded = next, time.Now(), false
-		return errors.Join(err, generated.Write(f.file, current, 0o644))
+		return errors.Join(err, atomicfile.Write(f.file, []byte(current), 0o644))
 	}
 	f.unloaded = err != nil
 	return err
@@ -184,15 +186,18 @@ func (f *follower) plan(cluster admin.LocalListeners) (*plan, error) {
 
 // write replaces the file, unless HAProxy finds an error in the text.
 func (f *follower) write(text string) error {
-	staged, err := generated.Stage(f.file, text, 0o644)
+	if err := os.MkdirAll(filepath.Dir(f.file), 0o755); err != nil {
+		return err
+	}
+	staged, err := atomicfile.Stage(f.file, []byte(text), 0o644)
 	if err != nil {
 		return err
 	}
-	defer staged.Discard()
-	if out, err := exec.Command(f.program, "-c", "-f", staged.Path).CombinedOutput(); err != nil {
-		return fmt.Errorf("HAProxy rejects the new configuration: %w: %s", err, strings.ReplaceAll(string(out), staged.Path, f.file))
+	defer atomicfile.Discard(staged)
+	if out, err := exec.Command(f.program, "-c", "-f", staged.Name()).CombinedOutput(); err != nil {
+		return fmt.Errorf("HAProxy rejects the new configuration: %w: %s", err, strings.ReplaceAll(string(out), staged.Name(), f.file))
 	}
-	return staged.Commit()
+	return atomicfile.Commit(staged, f.file)
 }
 
 // Initial returns the file with which HAProxy starts before the follower can ask the cluster.

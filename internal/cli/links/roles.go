@@ -53,7 +53,7 @@ func (c *commands) switchRoles() *cobra.Command {
 			"cluster becomes its standby. If that takes longer than --timeout, the switch is canceled and the primary\n" +
 			"accepts writes again.",
 		Example: "  trine link switch dr"}
-	cmd.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "time after which the switch is canceled")
+	term.DurationVar(cmd.Flags(), &timeout, "timeout", 30*time.Second, "time after which the switch is canceled")
 	return c.named(cmd, func(name string) error {
 		ms, err := milliseconds(timeout)
 		if err != nil {

@@ -89,7 +89,7 @@ func (c *commands) status() *cobra.Command {
 			"link moves messages on demand, so it only has to be ready.",
 		Example: "  trine link status dr\n  trine link status dr --wait 10m"}
 	cmd.Flags().BoolVar(&all, "all", false, "list up to 1,000 topics, queues and groups instead of 20")
-	cmd.Flags().DurationVar(&wait, "wait", 0, "maximum time to wait for the link to catch up; fail if it does not")
+	term.DurationVar(cmd.Flags(), &wait, "wait", 0, "maximum time to wait for the link to catch up; fail if it does not")
 	return c.named(cmd, func(name string) error {
 		s, err := c.get(name)
 		if err == nil && wait > 0 {

@@ -62,7 +62,7 @@ func Produce() *cobra.Command {
 	f.StringVar(&c.routingKey, "routing-key", "", "routing key for --exchange (default: the message key)")
 	f.StringVar(&c.tag, "tag", "", "RocketMQ message tag")
 	f.StringVar(&c.messageGroup, "message-group", "", "RocketMQ message group, required for FIFO topics")
-	f.DurationVar(&c.delay, "delay", 0, "RocketMQ delivery delay, such as 30s; required for delay topics")
+	term.DurationVar(f, &c.delay, "delay", 0, "RocketMQ delivery delay, such as 30s; required for delay topics")
 	f.BoolVar(&c.atLeastOnce, "at-least-once", false, "resend messages whose outcome is unknown instead of stopping; this can create duplicates")
 	c.session.flags(cmd)
 	return cmd

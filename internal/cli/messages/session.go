@@ -62,7 +62,7 @@ func (s *session) flags(cmd *cobra.Command) {
 	f.StringVar(&s.protocol, "protocol", "", "protocol of the queue or topic, if the name is ambiguous or shared: "+
 		interop.Words(interop.Names(), "or"))
 	f.StringVar(&s.vhost, "vhost", "", `virtual host of the queue or exchange (default "/")`)
-	f.DurationVar(&s.retryTimeout, "retry-timeout", time.Minute, "maximum time to retry while a node or partition is unavailable")
+	term.DurationVar(f, &s.retryTimeout, "retry-timeout", time.Minute, "maximum time to retry while a node or partition is unavailable")
 	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(interop.Names(), cobra.ShellCompDirectiveNoFileComp))
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions([]string{formatRaw, formatJSON}, cobra.ShellCompDirectiveNoFileComp))
 	cmd.ValidArgsFunction = s.Complete(1, func() string { return "/api/trine/v1/objects" })

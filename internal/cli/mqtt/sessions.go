@@ -158,7 +158,7 @@ func (c *commands) deleteSession() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().Var((*term.Duration)(&offlineFor), "offline-for", "minimum time since the disconnection of the sessions to delete, such as 720h")
+	term.DurationVar(cmd.Flags(), &offlineFor, "offline-for", 0, "minimum time since the disconnection of the sessions to delete, such as 720h")
 	cmd.Flags().BoolVar(&all, "all", false, "with --offline-for, delete the sessions of all virtual hosts")
 	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd

@@ -20,6 +20,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"trine/internal/cli/term"
+	"trine/internal/util/atomicfile"
 	"trine/internal/util/textfile"
 )
 
@@ -268,15 +269,13 @@ func UpdateContexts(change func(*Contexts) error) error {
 		err = change(f)
 	}
 	if err == nil {
-		err = errors.Join(toml.NewEncoder(lock).Encode(f), lock.Sync())
-	}
-	if err = errors.Join(err, lock.Close()); err == nil {
-		err = os.Rename(lock.Name(), path)
+		err = toml.NewEncoder(lock).Encode(f)
 	}
 	if err != nil {
-		os.Remove(lock.Name())
+		atomicfile.Discard(lock)
+		return err
 	}
-	return err
+	return atomicfile.Commit(lock, path)
 }
 
 // lockWait is how long a command waits for another one that is changing the contexts file.

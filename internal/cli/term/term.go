@@ -78,9 +78,13 @@ type Table struct {
 	rows int
 }
 
+// Columns returns a writer that aligns tab-separated cells like a Table, for output that has other lines between its
+// rows or formats its own cells. The caller must flush it.
+func Columns(to io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(to, 0, 4, 2, ' ', 0) }
+
 // NewTable begins a table. The headings are printed with the first row.
 func NewTable(to io.Writer, headings ...string) *Table {
-	return &Table{w: tabwriter.NewWriter(to, 0, 4, 2, ' ', 0), head: strings.Join(headings, "\t")}
+	return &Table{w: Columns(to), head: strings.Join(headings, "\t")}
 }
 
 // Row adds a line. An empty text and an unknown number, nil, are shown as -.

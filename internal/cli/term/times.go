@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/spf13/pflag"
 )
 
 // leadingDays matches the days at the start of a duration. Five digits keep the result within a time.Duration.
@@ -33,6 +35,12 @@ func ParseTime(text string) (time.Time, error) {
 
 // Duration is the value of a flag that accepts the units of ParseDuration.
 type Duration time.Duration
+
+// DurationVar is like the method of flags with that name, but accepts the units of ParseDuration.
+func DurationVar(flags *pflag.FlagSet, p *time.Duration, name string, value time.Duration, usage string) {
+	*p = value
+	flags.Var((*Duration)(p), name, usage)
+}
 
 // Set implements pflag.Value.
 func (d *Duration) Set(text string) error {

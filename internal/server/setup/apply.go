@@ -3,10 +3,11 @@ package setup
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
-	"trine/internal/util/generated"
+	"trine/internal/util/atomicfile"
 )
 
 // unfinishedFile exists while services may not have loaded their new files, so that the next run completes the work.
@@ -29,7 +30,11 @@ func (p *plan) apply() error {
 		if !f.write {
 			continue
 		}
-		if err := generated.Write(h.path(f.Path), f.Text, f.Mode); err != nil {
+		err := os.MkdirAll(filepath.Dir(h.path(f.Path)), 0o755)
+		if err == nil {
+			err = atomicfile.Write(h.path(f.Path), []byte(f.Text), f.Mode)
+		}
+		if err != nil {
 			return fmt.Errorf("write %s: %w", f.Path, err)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"os"
 	"time"
+
+	"trine/internal/util/atomicfile"
 )
 
 const (
@@ -113,7 +115,7 @@ func (w *saver) write() error {
 	if w.size == 0 || w.size > w.rewriteAt {
 		file := w.store.appendBlock([]byte(fileHeader), true)
 		w.size, w.rewriteAt = len(file), 2*len(file)+appendSlack
-		return replaceFile(w.Path, file)
+		return atomicfile.Write(w.Path, file, 0o600)
 	}
 	block := w.store.appendBlock(nil, false)
 	if len(block) == 0 {
@@ -126,20 +128,4 @@ func (w *saver) write() error {
 	w.size += len(block)
 	_, err = f.Write(block) // not flushed: after a power failure, load drops an incomplete block
 	return errors.Join(err, f.Close())
-}
-
-// replaceFile replaces the contents of a file atomically.
-func replaceFile(path string, contents []byte) error {
-	f, err := os.OpenFile(path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(contents)
-	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name()) // otherwise the next attempt overwrites it
-	}
-	return err
 }

@@ -1,4 +1,3 @@
 // Package generated marks the files that `trine setup` and HAProxy's follower write, so that both can tell their own
-// files from those that a person has edited. [Mark] adds a comment with a checksum, [IsIntact] verifies it, and [Stage]
-// prepares the atomic replacement of a file.
+// files from those that a person has edited. [Mark] adds a comment with a checksum, and [IsIntact] verifies it.
 package generated

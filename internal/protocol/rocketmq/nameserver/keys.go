@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/topology"
+	"trine/internal/util/atomicfile"
 	"trine/internal/util/textfile"
 )
 
@@ -147,33 +146,10 @@ func (f *File) put(namespace, key string, value []byte) error {
 	if len(of) == 0 {
 		delete(next.Table, namespace)
 	}
-	if err := replace(f.path, next); err != nil {
+	b, _ := json.MarshalIndent(next, "", "  ") // maps of strings cannot fail
+	if err := atomicfile.Write(f.path, b, 0o600); err != nil {
 		return fmt.Errorf("write key-value table %q: %w", f.path, err)
 	}
 	f.table.Store(next)
 	return nil
-}
-
-// replace writes a file so that a crash leaves the old one or the new one.
-func replace(path string, v any) error {
-	b, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		return err
-	}
-	t, err := os.Create(path + ".new")
-	if err != nil {
-		return err
-	}
-	_, err = t.Write(b)
-	if err = errors.Join(err, t.Sync(), t.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(t.Name(), path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
