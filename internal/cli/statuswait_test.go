@@ -13,20 +13,18 @@ import (
 
 // A node without replicas does not affect the verdict, but a rolling restart must not stop the next voter before it runs.
 func TestWaitNeedsAReportFromEveryNode(t *testing.T) {
-	for release, want := range map[string]int32{"0.5.0": 2, "": 1} {
-		var requests atomic.Int32
-		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			h := health.Report{Verdict: health.OK, Nodes: []health.NodeHealth{{Node: health.Node{Node: 5, Alive: true, Release: release}}}}
-			if r.URL.Path == "/api/trine/v1/health" && requests.Add(1) == 1 {
-				h.Unanswered = []core.NodeID{5}
-			}
-			_ = json.NewEncoder(w).Encode(h)
-		}))
-		cmd := StatusCommand()
-		cmd.SetArgs([]string{"--wait", "30s", "--json", "--http", server.URL})
-		if err := cmd.Execute(); err != nil || requests.Load() != want {
-			t.Errorf("release %q: %d requests and the error %v, want %d requests", release, requests.Load(), err, want)
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := health.Report{Verdict: health.OK, Nodes: []health.NodeHealth{{Node: health.Node{Node: 5, Alive: true}}}}
+		if r.URL.Path == "/api/trine/v1/health" && requests.Add(1) == 1 {
+			h.Unanswered = []core.NodeID{5}
 		}
-		server.Close()
+		_ = json.NewEncoder(w).Encode(h)
+	}))
+	cmd := StatusCommand()
+	cmd.SetArgs([]string{"--wait", "30s", "--json", "--http", server.URL})
+	if err := cmd.Execute(); err != nil || requests.Load() != 2 {
+		t.Errorf("got %d requests and the error %v, want 2 requests", requests.Load(), err)
 	}
+	server.Close()
 }

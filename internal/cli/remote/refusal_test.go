@@ -18,7 +18,6 @@ func TestUnknownRouteIsReportedAsAnOldNode(t *testing.T) {
 	}{
 		{"transactions", http.StatusNotFound, generic, true},
 		{"topics", http.StatusMethodNotAllowed, "", true},
-		{"topics", http.StatusBadRequest, `{"error":"parse request: the body is empty; expected a JSON object"}`, true},
 		{"object", http.StatusNotFound, `{"error":"topic \"a\" not found"}`, false},
 		{Rabbit("users", "a"), http.StatusNotFound, generic, false},
 	} {

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"trine/internal/admin"
-	"trine/internal/util/generated"
 )
 
 const (
@@ -90,7 +89,8 @@ func (h *fakeHost) execute(command ...string) (string, error) {
 
 func (h *fakeHost) write(name, text string) {
 	h.t.Helper()
-	if err := generated.Write(h.path(name), text, 0o644); err != nil {
+	_ = os.MkdirAll(filepath.Dir(h.path(name)), 0o755) // the write reports a failure
+	if err := os.WriteFile(h.path(name), []byte(text), 0o644); err != nil {
 		h.t.Fatal(err)
 	}
 }
