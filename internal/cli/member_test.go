@@ -23,13 +23,11 @@ func TestGrowingDataIsNotDrainProgress(t *testing.T) {
 	}
 }
 
-func TestBlockedDrainSuggestsTheRemedyForEitherWording(t *testing.T) {
+func TestBlockedDrainSuggestsTheRemedy(t *testing.T) {
 	const fewer, force, free = "--fewer-replicas", "trine node remove 3 --force", "free up"
 	for reason, hint := range map[string]string{
 		"replication factor is 3, but the replica count would drop to 2; no other node can host a replica": fewer,
-		"it asks for 3 copies and would have 2: no other node can take one":                                fewer,
 		"waiting for node 3, which has the last complete replica":                                          force,
-		"it waits for node 3, where its last complete copy is":                                             force,
 		"not enough disk space: node 4 needs 6 MiB more for a replica of 16 MiB":                           free,
 		"too few replicas are available":                                                                   "",
 	} {

@@ -32,10 +32,10 @@ queue    jobs                                     lagging         becomes unavai
 	}
 }
 
-func TestKafkaPartitionIsNotShownAsAMirror(t *testing.T) {
-	for name, want := range map[string]string{"kafka/clicks/0": "\tinsync (min 1)\t", "amqp/q/%2F/jobs": "\tmirror\t"} {
+func TestModeShowsAMinimumOfOneInSyncReplica(t *testing.T) {
+	for mode, want := range map[string]string{"insync": "\tinsync (min 1)\t", "mirror": "\tmirror\t"} {
 		var line strings.Builder
-		s := streamStatus{Stream: health.Stream{Name: name, Mode: "mirror"}}
+		s := streamStatus{Stream: health.Stream{Name: "amqp/q/%2F/jobs", Mode: mode}}
 		s.print(&line, false)
 		if !strings.Contains(line.String(), want) {
 			t.Errorf("got %q, want %q", line.String(), want)
@@ -77,11 +77,11 @@ func TestStatusSummarizesInternalStateAfterTheUsersObjects(t *testing.T) {
 	var s clusterStatus
 	s.Look = []health.Look{
 		{State: "down", Protocol: "rocketmq", Kind: "topic", Count: 1, Internal: 1, Names: []string{"%RETRY%a"}, Why: "outage"},
-		{State: "down", Count: 2, Names: []string{"deleted/7-1/amqp/q/%2F/jobs"}, Why: "outage"},
-		{State: "at_risk", Protocol: "amqp", Count: 17, Names: []string{"amqp/mqtt/sessions/0"}, Why: "outage", Then: "stops"},
+		{State: "down", Count: 2, Internal: 2, Names: []string{"deleted/7-1/amqp/q/%2F/jobs"}, Why: "outage"},
+		{State: "at_risk", Protocol: "amqp", Count: 17, Internal: 17, Names: []string{"amqp/mqtt/sessions/0"}, Why: "outage", Then: "stops"},
 		{State: "at_risk", Protocol: "kafka", Kind: "topic", Count: 2, Internal: 1, Names: []string{"orders", "__consumer_offsets"},
 			Why: "outage", Then: "stops"},
-		{State: "at_risk", Protocol: "rocketmq", Count: 1, Names: []string{"offsets"}, Why: "outage", Then: "loses"},
+		{State: "at_risk", Protocol: "rocketmq", Count: 1, Internal: 1, Names: []string{"offsets"}, Why: "outage", Then: "loses"},
 		{State: "at_risk", Protocol: "amqp", Kind: "queue", VHost: "shop", Count: 1, Names: []string{"carts"}, Why: "outage", Then: "stops"},
 	}
 	s.Repairs = []health.Repair{{Text: "blocked", Minor: true}}

@@ -18,7 +18,7 @@ import (
 // TestFlagsStandAboveVariablesAndTheseAboveTheFile, for each type of setting.
 func TestFlagsStandAboveVariablesAndTheseAboveTheFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "trine.toml")
-	text := "data = \"file\"\nnode = 2\nrack = \"file\"\n[kafka]\ncopies = 2\nauto-create = true\n[amqp]\nloopback-users = [\"a\"]\n"
+	text := "data = \"file\"\nnode = 2\nrack = \"file\"\n[kafka]\nreplicas = 2\nauto-create = true\n[amqp]\nloopback-users = [\"a\"]\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ func three(states ...string) []core.NodeInfo {
 	for i, s := range states {
 		id := core.NodeID(i + 1)
 		ns = append(ns, core.NodeInfo{Peer: core.Peer{Node: id, Disk: core.DiskID(id)}, Alive: s != "dead", Silent: s == "silent",
-			Self: i == 0, Voter: true})
+			Self: i == 0, Voter: true, Health: core.Health{Reported: true}})
 		if s == "alive" {
 			up++
 		}

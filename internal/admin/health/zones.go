@@ -64,7 +64,8 @@ func layoutWarnings(nodes []core.NodeInfo, found []*core.Stream) (all []Warning)
 	healthy := make([]core.NodeInfo, len(nodes))
 	for i := range nodes {
 		n := &nodes[i]
-		healthy[i] = core.NodeInfo{Peer: n.Peer, Alive: true, Voter: n.Voter, Witness: n.Witness, Rack: n.Rack}
+		healthy[i] = core.NodeInfo{Peer: n.Peer, Alive: true, Voter: n.Voter, Witness: n.Witness, Rack: n.Rack,
+			Health: core.Health{Reported: true}}
 	}
 	o := forecast.NewOutlook(healthy)
 	if unassigned := withoutRack(nodes); len(o.Zones()) > 0 && len(unassigned) > 0 {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"trine/internal/admin"
+	"trine/internal/util/atomicfile"
 )
 
 const (
@@ -90,7 +91,7 @@ func (h *fakeHost) execute(command ...string) (string, error) {
 func (h *fakeHost) write(name, text string) {
 	h.t.Helper()
 	_ = os.MkdirAll(filepath.Dir(h.path(name)), 0o755) // the write reports a failure
-	if err := os.WriteFile(h.path(name), []byte(text), 0o644); err != nil {
+	if err := atomicfile.Write(h.path(name), []byte(text), 0o644); err != nil {
 		h.t.Fatal(err)
 	}
 }

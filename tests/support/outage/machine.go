@@ -16,7 +16,7 @@ import (
 	"trine/internal/launch"
 	"trine/internal/launch/netns"
 	"trine/internal/server/setup"
-	"trine/internal/util/generated"
+	"trine/internal/util/atomicfile"
 )
 
 // machine is a host of the network with the services of trine setup. A directory stands for its file system.
@@ -63,7 +63,8 @@ func (m *machine) writeFiles(floating string) error {
 		err = errors.Join(err, os.MkdirAll(m.path(dir), 0o755))
 	}
 	for _, f := range files {
-		err = errors.Join(err, generated.Write(m.path(f.Path), local.Replace(f.Text), f.Mode))
+		err = errors.Join(err, os.MkdirAll(filepath.Dir(m.path(f.Path)), 0o755),
+			atomicfile.Write(m.path(f.Path), []byte(local.Replace(f.Text)), f.Mode))
 	}
 	return err
 }
