@@ -26,7 +26,7 @@ type SelfReport struct {
 	LeadershipsMoved int           `json:"leaderships_moved,omitempty"`
 }
 
-// selfReport returns nil if the node has not reported lately, or runs a release that does not.
+// selfReport returns nil if the node has not reported lately.
 func selfReport(h *core.Health) *SelfReport {
 	if !h.Reported {
 		return nil

@@ -37,9 +37,10 @@ func TestCausesAreNamed(t *testing.T) {
 			1: {Unreachable: ids(3), Unheard: ids(3)}},
 	} {
 		nodes := three("alive", "alive", "alive")
-		for n, h := range health {
-			h.Reported = true
-			nodes[n-1].Health = h
+		for i := range nodes {
+			h, reported := health[i+1]
+			h.Reported = reported
+			nodes[i].Health = h
 		}
 		var got []string
 		for _, c := range causesOf(nodes, now) {

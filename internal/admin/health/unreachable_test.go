@@ -13,7 +13,7 @@ func cutSites() []core.NodeInfo {
 	nodes := inRacks("aabbC")
 	for i := range 2 {
 		nodes[i].Health = core.Health{Reported: true, Unreachable: []core.NodeID{3, 4}, Unheard: []core.NodeID{3, 4}}
-		nodes[i+2].Silent = true
+		nodes[i+2].Silent, nodes[i+2].Health = true, core.Health{}
 	}
 	nodes[4].Health.Reported = true
 	return nodes
