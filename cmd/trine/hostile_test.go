@@ -123,7 +123,7 @@ func attacks() []attack {
 	const notUnderstood = `msg="closing connection after invalid request.*(read|frame|header|request|unknown|protocol)`
 	tlsHello := join([]byte{22, 3, 1, 2, 0, 1, 0, 1, 0xfc, 3, 3}, noise(1, 507))
 	get := []byte("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-	hello := peerwire.AppendHello(nil, peerwire.Hello{Oldest: 200, Newest: 210,
+	hello := peerwire.AppendHello(nil, peerwire.Hello{Oldest: 200, Newest: 210, Knows: core.ClusterVersion,
 		Peer: core.Peer{Node: 9, Disk: 9, Incarnation: 9}, Purpose: peerwire.ForControl})
 	bent := bytes.Clone(hello)
 	bent[20] ^= 1

@@ -111,7 +111,8 @@ func StatusCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&o.all, "all", false, "list all queues and partitions")
 	cmd.Flags().BoolVar(&o.atRisk, "at-risk", false, "list every queue and topic that would not survive a node failure")
 	cmd.Flags().StringVar(&o.prefix, "prefix", "", "list the queues and partitions whose names start with this prefix")
-	term.DurationVar(cmd.Flags(), &o.wait, "wait", 0, "maximum time to wait for the cluster to become healthy, apart from its links, tiered storage, load balancer and authentication backends; fail if it does not")
+	term.DurationVar(cmd.Flags(), &o.wait, "wait", 0, "maximum time to wait for the cluster to become healthy, apart from its links, "+
+		"tiered storage, load balancer and authentication backends; fail if it does not")
 	cmd.MarkFlagsMutuallyExclusive("watch", "wait")
 	return cmd
 }

@@ -29,7 +29,8 @@ func (c *commands) cutover() *cobra.Command {
 	f.BoolVar(&args.DryRun, "dry-run", false, "only check; fail if there are obstacles")
 	f.BoolVar(&args.Force, "force", false, "proceed even if clients remain on the source")
 	f.BoolVar(&args.Abort, "abort", false, "undo an unfinished cutover, including its changes on the source")
-	term.DurationVar(f, &timeout, "timeout", 5*time.Minute, "maximum time to wait for the remaining messages; for Kafka, which holds writes meanwhile, the default is 30s")
+	term.DurationVar(f, &timeout, "timeout", 5*time.Minute,
+		"maximum time to wait for the remaining messages; for Kafka, which holds writes meanwhile, the default is 30s")
 	yesFlag(cmd, &yes)
 	cmd.MarkFlagsMutuallyExclusive("abort", "dry-run")
 	cmd.MarkFlagsMutuallyExclusive("abort", "force")
