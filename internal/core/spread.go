@@ -1,11 +1,12 @@
 package core
 
-import "strings"
-
 // TopicOf returns "NAME/" for a log named "NAME/NUMBER", which is one partition of a topic, and "" for every other stream.
 func TopicOf(d *Definition) string {
-	topic := strings.TrimRight(d.Name, "0123456789")
-	if d.Queue != nil || topic == d.Name || !strings.HasSuffix(topic, "/") {
+	topic := d.Name
+	for topic != "" && '0' <= topic[len(topic)-1] && topic[len(topic)-1] <= '9' {
+		topic = topic[:len(topic)-1]
+	}
+	if d.Queue != nil || topic == d.Name || topic == "" || topic[len(topic)-1] != '/' {
 		return ""
 	}
 	return topic

@@ -133,6 +133,12 @@ var plants = []planted{
 	{"clients", "internal/drill/a.go", `import "github.com/twmb/franz-go/pkg/kgo"`, ""},
 	{"clients", "internal/node/a_test.go", `import "github.com/twmb/franz-go/pkg/kgo"`, ""},
 
+	{"versions", "internal/node/a.go", `var _ = h.Knows >= 12`, "only with the constants"},
+	{"versions", "internal/admin/a.go", `var _ = c.Cluster().Version() < zonesVersion`, "only with the constants"},
+	{"versions", "internal/admin/a.go", `var _ = c.Cluster().Version() < core.OldestVersion`, ""},
+	{"versions", "internal/core/catalog/replay.go", `var _ = c.version >= 12`, ""},
+	{"versions", "internal/core/version.go", `const ZonesVersion = 6`, "every cluster has reached ZonesVersion"},
+
 	{"comments", "internal/node/a.go", ``, "internal/node: add a doc.go"},
 	{"comments", "release/a.go", ``, "release: add a doc.go"},
 	{"comments", "tests/failure/faults/a_test.go", ``, ""},

@@ -16,11 +16,8 @@ import (
 // pathChecksMax limits the path checks that a node answers at the same time.
 const pathChecksMax = 16
 
-// The errors of CheckPath.
-var (
-	ErrLargePacketsLost     = errors.New("small packets arrive, but large packets are lost")
-	ErrPathCheckUnsupported = errors.New("the node's release does not support the check")
-)
+// ErrLargePacketsLost is the error of CheckPath for a path with a wrong MTU.
+var ErrLargePacketsLost = errors.New("small packets arrive, but large packets are lost")
 
 // CheckPath tests whether large packets pass to the cluster port at address and back. The caller need not be a node.
 func CheckPath(ctx context.Context, address string) error {
@@ -43,8 +40,6 @@ func checkPath(ctx context.Context, c net.Conn, helloTimeout time.Duration) erro
 	switch {
 	case err != nil:
 		return err
-	case answer.Probe != wire.ProbeRequired:
-		return ErrPathCheckUnsupported
 	case answer.Refusal != wire.Accepted:
 		return fmt.Errorf("check rejected: %s", answer.Text)
 	}

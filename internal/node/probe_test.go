@@ -2,8 +2,6 @@ package node
 
 import (
 	"bytes"
-	"errors"
-	"io"
 	"net"
 	"testing"
 	"time"
@@ -70,18 +68,5 @@ func TestPathCheckNeedsNoSecretAndRevealsNothing(t *testing.T) {
 		if accepted := answer.Refusal == wire.Accepted; accepted != (i < pathChecksMax) {
 			t.Errorf("check %d of at most %d: %v", i+1, pathChecksMax, answer.Refusal)
 		}
-	}
-}
-
-func TestPathCheckRecognizesAnEarlierRelease(t *testing.T) {
-	here, there := net.Pipe()
-	go func() {
-		readHello(there)
-		there.Write(wire.AppendHello(nil, wire.Hello{Oldest: 6, Newest: 7, Refusal: wire.Misplaced}))
-		io.Copy(io.Discard, there)
-	}()
-	defer there.Close()
-	if err := checkPath(t.Context(), here, time.Minute); !errors.Is(err, ErrPathCheckUnsupported) {
-		t.Errorf("got %v, want %v", err, ErrPathCheckUnsupported)
 	}
 }

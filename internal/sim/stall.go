@@ -35,8 +35,6 @@ type byteCount struct {
 	packets, retransmitted uint64
 }
 
-// detectsStalls reports whether the node's release measures and probes its links.
-func (n *Node) detectsStalls() bool { return n.knows >= 10 }
 
 func (l *wire) count(p *parcel) *byteCount { return &l.counts[l.direction(p.from)][p.connection] }
 
@@ -56,9 +54,6 @@ func (l *wire) bytesRead(from *Node, connection int) uint64 {
 
 // measureNetwork returns the byte counts of the node's links.
 func (n *Node) measureNetwork() *core.NetworkStats {
-	if !n.detectsStalls() {
-		return nil
-	}
 	stats := &n.monitor.network
 	stats.Links = stats.Links[:0]
 	for _, o := range n.w.Nodes {
@@ -91,7 +86,7 @@ func (n *Node) resetLinks(resets []core.LinkReset) {
 
 // failsProbe reports whether a handshake would end with a failed probe. If so, it schedules the next attempt.
 func (l *wire) failsProbe(from *Node) bool {
-	if !l.needsProbe || !l.a.detectsStalls() || !l.b.detectsStalls() {
+	if !l.needsProbe {
 		return false
 	}
 	if l.w.now >= l.suspendedUntil && l.paths[0].carriesProbes() && l.paths[1].carriesProbes() {

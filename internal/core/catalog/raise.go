@@ -125,7 +125,7 @@ func (c *Catalog) supports(n *core.NodeInfo) {
 	n.Newest = 1
 	var s support
 	d, ok := c.documents.Get(fmt.Sprint(supportPrefix, n.Node))
-	if ok && wire.Decode(d.Value, s.fields) == nil && s.run == n.Incarnation && s.newest > 1 {
+	if ok && wire.Decode(d.Value, s.fields) == nil && s.run == n.Incarnation && s.newest >= int(ruleMembership) {
 		n.Newest, n.Release = s.newest, s.release
 	}
 }

@@ -37,8 +37,6 @@ func (e *examination) largePackets(addresses map[int]string) {
 		switch err := results[i]; {
 		case err == nil:
 			e.ok(ofNetwork, "large packets reach node %d and return", id)
-		case errors.Is(err, node.ErrPathCheckUnsupported):
-			e.ok(ofNetwork, "large packets to node %d were not tested, because it runs an earlier release", id)
 		case errors.Is(err, node.ErrLargePacketsLost):
 			e.problem(ofNetwork, "set the MTU of both hosts to the smallest MTU on the path, and allow ICMP in firewalls",
 				"large packets are lost between this host and node %d at %s, although small packets arrive", id, addresses[id])

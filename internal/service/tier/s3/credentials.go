@@ -112,7 +112,7 @@ func (f keyFile) RetrieveWithCredContext(*credentials.CredContext) (credentials.
 }
 
 func (f keyFile) Retrieve() (credentials.Value, error) {
-	text, err := textfile.Read(string(f), textfile.SmallMax)
+	text, err := textfile.ReadUnchecked(string(f), textfile.SmallMax)
 	if err != nil {
 		return credentials.Value{}, fmt.Errorf("read the bucket's credentials file: %w", err)
 	}
