@@ -95,7 +95,7 @@ func TestSearchNamesTheTestThatCatchesEachMutant(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for name, text := range map[string]string{"go.mod": "module trine\ngo 1.26\n", path: exampleSource, "internal/sim/sim_test.go": exampleTests} {
+	for name, text := range map[string]string{"go.mod": "module trine\ngo 1.27\n", path: exampleSource, "internal/sim/sim_test.go": exampleTests} {
 		must(writeFile(filepath.Join(source.root, name), text))
 	}
 	info, err := source.typeCheck([]string{path})

@@ -64,7 +64,7 @@ echo SUMMARY`
 func newRepository(t *testing.T) repository {
 	r := repository{t, t.TempDir(), "scripts"}
 	for name, text := range map[string]string{"git": fakeGit, "fakego": fakeGo, "head": "11111111aa", "changes": "", "second": "", "ci": "",
-		"../go.mod": "module trine\n\ngo 1.26\n", "../README.md": "", "../suite": "", "../tests/toolexec": "#!/bin/sh\nshift; exec \"$@\""} {
+		"../go.mod": "module trine\n\ngo 1.27\n", "../README.md": "", "../suite": "", "../tests/toolexec": "#!/bin/sh\nshift; exec \"$@\""} {
 		r.write(name, text)
 	}
 	return r

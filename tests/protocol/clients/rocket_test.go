@@ -24,7 +24,7 @@ var rocketSteps = []string{"normal", "batch", "ordered", "delayed", "transaction
 func TestRocketmqsJavaClient(t *testing.T) {
 	rocketModes(t)
 	steps := slices.DeleteFunc(slices.Clone(rocketSteps), missesTieredHistory)
-	for _, v := range []struct{ name, run, lib string }{{"4.9", "v4", "java/rocketmq-4/lib"}, {"5.3", "v5", "java/lib"}} {
+	for _, v := range []struct{ name, run, lib string }{{"4.9", "v4", "java/rocketmq-4/lib"}, {"5.5", "v5", "java/lib"}} {
 		t.Run(v.name, func(t *testing.T) {
 			t.Parallel()
 			if v.run == "v4" {

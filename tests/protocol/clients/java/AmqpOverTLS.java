@@ -2,6 +2,7 @@ import com.rabbitmq.client.*;
 
 /** Connects N times over TLS, with each way that the client has to read, and gets a message each time. */
 public class AmqpOverTLS {
+    @SuppressWarnings("deprecation") // applications still use NIO
     public static void main(String[] args) throws Exception {
         int n = Integer.parseInt(args[1]);
         for (String way : new String[] {"sockets", "nio"}) {
