@@ -172,7 +172,7 @@ func TestNoLeaseOutlivesAFenceWhileTheTimeoutChanges(t *testing.T) {
 
 func TestTimeoutChangeInTheWrongOrderIsCaught(t *testing.T) {
 	t.Parallel()
-	n, caught := seeds(t, 12), 0
+	n, caught := max(seeds(t, 12), 12), 0 // fewer runs cannot estimate the share
 	for seed := 1; seed <= n; seed++ {
 		r := runTimeoutChanges(uint64(seed), nil, reverseOrder, false)
 		if slices.ContainsFunc(r.Broken, func(f Finding) bool { return f.Class == leaseAfterFence }) {
