@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -195,19 +198,15 @@ func TestAPatternFindsInternalTopicsOnlyIfItMeansThem(t *testing.T) {
 
 // TestNamesThatNoRecordHoldsAreRefused: a group under a longer name would be lost with its coordinator.
 func TestNamesThatNoRecordHoldsAreRefused(t *testing.T) {
-	p := newPeer(t, Config{Groups: group.Config{MetadataMax: 1 << 20}})
-	long := strings.Repeat("x", 1<<15)
+	p := newPeer(t, Config{})
+	long := strings.Repeat("x", 1<<15-1)
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKeys = []string{"g"}
 	ask[*kmsg.FindCoordinatorResponse](p, find, 6)
 	p.beat("nobody", 1) // until its coordinator is there
 	join := kmsg.NewPtrJoinGroupRequest()
-	join.Group, join.SessionTimeoutMillis, join.ProtocolType = long, 10_000, "consumer"
+	join.Group, join.SessionTimeoutMillis, join.ProtocolType = "g", 10_000, "consumer"
 	join.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range"}}
-	if r := ask[*kmsg.JoinGroupResponse](p, join, 9); r.ErrorCode != errcode.InvalidGroupID {
-		t.Errorf("a long group: code %d", r.ErrorCode)
-	}
-	join.Group = "g"
 	for _, instance := range []string{long, long[:1<<15-37]} { // the member's id is longer by 37 bytes
 		join.InstanceID = &instance
 		if r := ask[*kmsg.JoinGroupResponse](p, join, 9); r.ErrorCode != errcode.InvalidRequest {
@@ -224,25 +223,30 @@ func TestNamesThatNoRecordHoldsAreRefused(t *testing.T) {
 			t.Errorf("a client whose name has %d bytes: code %d, should be %d", len(name), r.ErrorCode, want)
 		}
 	}
-	commit := kmsg.NewPtrOffsetCommitRequest()
-	p.make("t", 1, nil)
-	at := kmsg.OffsetCommitRequestTopicPartition{Metadata: &long}
-	commit.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{at}}}
-	for name, want := range map[string]int16{long: errcode.InvalidGroupID, "g": kerr.OffsetMetadataTooLarge.Code} {
-		commit.Group = name
-		if r := ask[*kmsg.OffsetCommitResponse](p, commit, 9); r.Topics[0].Partitions[0].ErrorCode != want {
-			t.Errorf("a commit for a group whose name has %d bytes: %+v", len(name), r.Topics)
-		}
-	}
-	for _, set := range []func(q *kmsg.ConsumerGroupHeartbeatRequest){
-		func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.MemberID = long },
-		func(q *kmsg.ConsumerGroupHeartbeatRequest) { q.SubscribedTopicRegex = &long },
+}
+
+// longString marks the string that withLongString replaces.
+const longString = "<long>"
+
+// withLongString encodes a flexible request with a string that kmsg refuses to encode.
+func withLongString(q kmsg.Request, version int16) []byte {
+	const size = 1 << 15
+	long := append(kbin.AppendUvarint(nil, size+1), strings.Repeat("x", size)...)
+	b := bytes.Replace(frame(q, version, 1), kbin.AppendCompactString(nil, longString), long, 1)
+	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
+	return b
+}
+
+func TestRequestWithAnOverlongStringClosesItsConnection(t *testing.T) {
+	for name, request := range map[string][]byte{
+		"group":  withLongString(&kmsg.JoinGroupRequest{Group: longString}, 9),
+		"rack":   withLongString(&kmsg.ConsumerGroupHeartbeatRequest{Group: "g", MemberID: "m", RackID: new(longString)}, 1),
+		"member": withLongString(&kmsg.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: longString}, 1),
+		"topic":  withLongString(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(longString)}}}, 12),
 	} {
-		q := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-		q.Group, q.MemberID, q.SubscribedTopicNames, q.Topics = "g", "m", []string{}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-		set(q)
-		if r := ask[*kmsg.ConsumerGroupHeartbeatResponse](p, q, 1); r.ErrorCode != errcode.InvalidRequest {
-			t.Errorf("a long member or pattern: code %d", r.ErrorCode)
+		p := newPeer(t, Config{})
+		if err := p.feed(request); err != nil || !strings.Contains(fmt.Sprint(p.w.err), "longer than 32767 bytes") {
+			t.Errorf("%s: got %v, and the connection has ended with %v", name, err, p.w.err)
 		}
 	}
 }

@@ -1,6 +1,9 @@
 package conn
 
 import (
+	"errors"
+	"math"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
@@ -94,6 +97,8 @@ func newAPI(key kmsg.Key, v Versions, flags []Flags) *API {
 	return api
 }
 
+var errLongString = errors.New("a string is longer than 32767 bytes")
+
 // Decode decodes the body of a request. The API must come from Handle, and support the version.
 func (api *API) Decode(version int16, body []byte) (kmsg.Request, error) {
 	if version >= api.FirstFlexible {
@@ -105,6 +110,10 @@ func (api *API) Decode(version int16, body []byte) (kmsg.Request, error) {
 	req.SetVersion(version)
 	if err := req.ReadFrom(body); err != nil {
 		return nil, err
+	}
+	// kmsg decodes a string of any length, but cannot encode it again for a response or a record.
+	if len(body) > math.MaxInt16 && req.AppendTo(make([]byte, 0, len(body))) == nil {
+		return nil, errLongString
 	}
 	if metadata, ok := req.(*kmsg.MetadataRequest); ok {
 		preferTopicIDs(metadata)

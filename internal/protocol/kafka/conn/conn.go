@@ -173,8 +173,14 @@ func (c *Conn) send(r *Request) {
 		return
 	}
 	start := len(out.B)
-	out.B = append(out.B, header[:n]...)
-	out.B = r.response.AppendTo(out.B)
+	encoded := r.response.AppendTo(append(out.B, header[:n]...))
+	if encoded == nil { // for example, if an error message repeats a long name
+		c.server.node.Log.Warn("closing connection after failing to encode a response", "client", c.remote(), "request", r.Key.Name(),
+			"err", errLongString)
+		r.TurnAway()
+		return
+	}
+	out.B = encoded
 	binary.BigEndian.PutUint32(out.B[start:], uint32(len(out.B)-start-4))
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -75,5 +76,18 @@ func TestRequestIsNotResumedAfterItsConnectionWasClosed(t *testing.T) {
 	rec.wire.Close(rec.conn)
 	if resumed := r.TryResume(func() {}); resumed || !notified {
 		t.Errorf("resumed is %t and notified is %t, want false and true", resumed, notified)
+	}
+}
+
+func TestResponseWithAnOverlongStringEndsTheConnectionAfterEarlierResponses(t *testing.T) {
+	rec := newRecorder(t)
+	rec.send(&kmsg.ProduceRequest{}, &kmsg.ProduceRequest{}, &kmsg.ProduceRequest{})
+	r := rec.started[1]
+	r.Resume(func() {
+		r.Reply(&kmsg.SASLHandshakeResponse{SupportedMechanisms: []string{strings.Repeat("x", 1<<15)}})
+	})
+	rec.reply(2)
+	if sent := rec.reply(0); !slices.Equal(sent, []uint32{0}) || !r.Client().Stopping() {
+		t.Errorf("got the responses %v, want only the first one and a closed connection", sent)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"trine/internal/core"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/env"
@@ -35,11 +36,15 @@ func (r *Request) IsLocal() bool {
 // Do serves one request for a user who has logged in elsewhere, with the same permission checks and quotas as on a
 // connection. The request's version must be set.
 func (s *Server) Do(ctx context.Context, who auth.Principal, client socket.Info, req kmsg.Request) (kmsg.Response, error) {
+	encoded := kmsg.NewRequestFormatter(kmsg.FormatterClientID("trine")).AppendRequest(nil, req, 1)
+	if encoded == nil {
+		return nil, core.Fail(kmsg.NameForKey(req.Key()), core.Invalid, "%v", errLongString)
+	}
 	w := socket.NewSocketless(client, s.node.Now)
 	c := s.newConn(env.Listener, localWire{w, ctx})
 	c.session.Enter(who)
 	defer w.Close(c)
-	w.Feed(c, kmsg.NewRequestFormatter(kmsg.FormatterClientID("trine")).AppendRequest(nil, req, 1))
+	w.Feed(c, encoded)
 	const headerSize = 8 // the size and the correlation ID
 	var frame []byte
 	for len(frame) < headerSize || len(frame) < 4+int(binary.BigEndian.Uint32(frame)) {

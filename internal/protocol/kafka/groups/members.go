@@ -1,6 +1,8 @@
 package groups
 
 import (
+	"math"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/protocol/kafka/conn"
@@ -11,14 +13,8 @@ import (
 // JoinGroup handles JoinGroup, with which a member of a classic group takes part in a rebalance. The response waits for the
 // other members. From version 4, a new member first gets its ID, and joins again. Version 5 adds static members.
 func (s *Service) JoinGroup(r *conn.Request, req *kmsg.JoinGroupRequest) {
-	const prefixMax = NameMax - 1 - 36 // a member's ID is its instance or client ID, a hyphen and a UUID
-	tooLong := max(len(req.MemberID), len(req.ProtocolType)) > NameMax ||
-		req.InstanceID != nil && len(*req.InstanceID) > prefixMax ||
-		req.MemberID == "" && len(r.ClientID) > prefixMax
-	for i := range req.Protocols {
-		tooLong = tooLong || len(req.Protocols[i].Name) > NameMax
-	}
-	if tooLong {
+	const prefixMax = math.MaxInt16 - 1 - 36 // a member's ID is its instance or client ID, a hyphen and a UUID
+	if req.InstanceID != nil && len(*req.InstanceID) > prefixMax || req.MemberID == "" && len(r.ClientID) > prefixMax {
 		r.Reply(Refuse(req, errcode.InvalidRequest))
 		return
 	}

@@ -1,7 +1,6 @@
 package groups
 
 import (
-	"math"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,9 +11,6 @@ import (
 	"trine/internal/protocol/kafka/group"
 	"trine/internal/service/auth"
 )
-
-// NameMax is the length of the longest name that the records in the offsets topic can store.
-const NameMax = math.MaxInt16
 
 // Relay replies to a request with the response of a group's coordinator.
 func (s *Service) Relay(r *conn.Request, name string, req kmsg.Request) {
@@ -39,7 +35,7 @@ func RelayEach[R kmsg.Response](s *Service, r *conn.Request, resp R, count int, 
 
 // ask sends req to a group's coordinator. It calls done once, with the connection's lock held.
 func (s *Service) ask(r *conn.Request, name string, req kmsg.Request, done func(kmsg.Response)) {
-	if name == "" && requiresName(req) || len(name) > NameMax {
+	if name == "" && requiresName(req) {
 		done(Refuse(req, errcode.InvalidGroupID))
 		return
 	}

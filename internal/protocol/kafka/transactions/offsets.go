@@ -12,7 +12,6 @@ import (
 	"trine/internal/protocol/kafka/conn"
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/group"
-	"trine/internal/protocol/kafka/groups"
 	"trine/internal/protocol/kafka/topics"
 	"trine/internal/protocol/kafka/txn"
 	"trine/internal/protocol/kafka/txn/driver"
@@ -52,7 +51,7 @@ func (s *Service) TxnOffsetCommit(r *conn.Request, req *kmsg.TxnOffsetCommitRequ
 			}
 		}
 		switch {
-		case req.Group == "" || len(req.Group) > groups.NameMax:
+		case req.Group == "":
 			c.fail(errcode.InvalidGroupID)
 		case syncErr != nil:
 			c.fail(errcode.CoordinatorNotAvailable)

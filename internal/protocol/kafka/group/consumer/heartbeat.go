@@ -2,7 +2,6 @@ package consumer
 
 import (
 	"errors"
-	"math"
 	"regexp"
 	"regexp/syntax"
 	"slices"
@@ -44,8 +43,6 @@ func Check(q *kmsg.ConsumerGroupHeartbeatRequest, assignors []string) *Fault {
 	switch {
 	case (q.Version >= 1 || q.MemberEpoch > 0 || q.MemberEpoch == leaving) && empty(&q.MemberID):
 		return bad("MemberId can't be empty.")
-	case len(q.MemberID) > math.MaxInt16 || q.SubscribedTopicRegex != nil && len(*q.SubscribedTopicRegex) > math.MaxInt16:
-		return bad("MemberId and SubscribedTopicRegex can't be longer than 32767 bytes.") // they stand in records' keys
 	case empty(&q.Group):
 		return bad("GroupId can't be empty.")
 	case empty(q.InstanceID):

@@ -33,8 +33,6 @@ func TestConsumerHeartbeatIsValidated(t *testing.T) {
 		{func(q *request) { q.Version, q.MemberID, q.MemberEpoch = 0, "", 1 }, "MemberId can't be empty"},
 		{func(q *request) { q.Version, q.MemberID, q.MemberEpoch = 0, "", -1 }, "MemberId can't be empty"},
 		{func(q *request) { q.MemberID, q.SubscribedTopicRegex = longest, &longest }, ""},
-		{func(q *request) { q.MemberID = longest + "x" }, "MemberId and SubscribedTopicRegex"},
-		{func(q *request) { q.SubscribedTopicRegex = new(longest + "x") }, "MemberId and SubscribedTopicRegex"},
 		{func(q *request) { q.Group = "" }, "GroupId"},
 		{func(q *request) { q.InstanceID = new("") }, "InstanceId can't be empty"},
 		{func(q *request) { q.RackID = new("") }, "RackId"},
@@ -56,7 +54,6 @@ func TestShareHeartbeatIsValidated(t *testing.T) {
 	}{
 		{func(q *request) { q.MemberID = " " }, "MemberId can't be empty"},
 		{func(q *request) { q.MemberID, q.RackID = longest, new("r") }, ""},
-		{func(q *request) { q.MemberID = longest + "x" }, "MemberId can't be longer"},
 		{func(q *request) { q.GroupID = "" }, "GroupId"},
 		{func(q *request) { q.RackID = new("") }, "RackId"},
 		{func(q *request) { q.SubscribedTopicNames = nil }, "SubscribedTopicNames"},

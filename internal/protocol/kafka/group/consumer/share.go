@@ -1,7 +1,6 @@
 package consumer
 
 import (
-	"math"
 	"slices"
 	"strings"
 
@@ -19,8 +18,6 @@ func CheckShare(q *kmsg.ShareGroupHeartbeatRequest) *Fault {
 	switch {
 	case empty(q.MemberID):
 		return bad("MemberId can't be empty.")
-	case len(q.MemberID) > math.MaxInt16:
-		return bad("MemberId can't be longer than 32767 bytes.")
 	case empty(q.GroupID):
 		return bad("GroupId can't be empty.")
 	case q.RackID != nil && empty(*q.RackID):
