@@ -53,8 +53,8 @@ func TestDecodeErrorsUseJSONTerms(t *testing.T) {
 		`{"partitions":"4"}`:    `"partitions" must be a number`,
 		`{"partitions":1.5}`:    `"partitions" must be an integer of at most 32767`,
 		`{"nodes":1}`:           `"nodes" must be an array`,
-		`{"nodes":[-1]}`:        `each value in "nodes" must be an integer from 0 to 255`,
-		`{"settings":{"ms":1}}`: `each value in "settings" must be a string`,
+		`{"nodes":[-1]}`:        `"nodes.0" must be an integer from 0 to 255`,
+		`{"settings":{"ms":1}}`: `"settings.ms" must be a string`,
 		`{"force":1}`:           `"force" must be true or false`,
 	} {
 		err := Decode(strings.NewReader(body), &request)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -32,7 +31,7 @@ func Decode(body io.Reader, v any) error {
 	case errors.As(err, &syntax):
 		err = fmt.Errorf("invalid JSON at byte %d: %w", syntax.Offset, err)
 	case errors.As(err, &mismatch):
-		err = fmt.Errorf("%s must be %s", location(mismatch, reflect.TypeOf(v).Elem()), expectedType(mismatch))
+		err = fmt.Errorf("%s must be %s", location(mismatch), expectedType(mismatch))
 	case strings.HasPrefix(err.Error(), "json: "): // an unknown field, for which there is no error type
 		err = errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
@@ -46,20 +45,11 @@ func InvalidParameter(name, value, why string) error {
 }
 
 // location names the value in a request that has the wrong type.
-func location(e *json.UnmarshalTypeError, request reflect.Type) string {
-	// The path includes the Go names of embedded structs. JSON names are in lowercase.
-	path := slices.DeleteFunc(strings.Split(e.Field, "."), func(name string) bool { return name != strings.ToLower(name) })
-	field := strings.Join(path, ".")
-	if field == "" {
+func location(e *json.UnmarshalTypeError) string {
+	if e.Field == "" {
 		return "the body"
 	}
-	for _, f := range reflect.VisibleFields(request) {
-		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if k := f.Type.Kind(); name == field && f.Type != e.Type && (k == reflect.Slice || k == reflect.Map) {
-			return fmt.Sprintf("each value in %q", field)
-		}
-	}
-	return fmt.Sprintf("%q", field)
+	return strconv.Quote(e.Field)
 }
 
 // expectedType describes the JSON values that would have been accepted.

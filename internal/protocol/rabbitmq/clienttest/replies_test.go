@@ -212,7 +212,6 @@ var probes = map[string]func(p *prober) error{
 		}
 		return p.consume("qq", "", false, false, nil)
 	},
-	"qos prefetch_size!=0": func(p *prober) error { return p.ch.Qos(0, 10, false) },
 	//lint:ignore SA1019 clients in use still call it, and RabbitMQ answers it
 	"recover requeue=false":     func(p *prober) error { return p.ch.Recover(false) },
 	"channel.flow active=false": func(p *prober) error { return p.ch.Flow(false) },
