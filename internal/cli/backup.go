@@ -204,7 +204,7 @@ func (f *backupFile) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// keep gives the file its name. Unlike atomicfile.Commit, it does not replace another backup.
+// keep moves the file to its final name. Unlike atomicfile.Commit, it does not replace another backup.
 func (f *backupFile) keep() error {
 	if f.path == "-" {
 		return nil

@@ -14,7 +14,7 @@ import (
 var ports = map[string]string{"listen": "7400", "amqp": "5672", "kafka": "9092", "nameserver": "9876",
 	"broker": "10911", "http": "15672"}
 
-// impliedPorts are opened on the host of another listener. Their flags are not passed, because earlier releases lack them.
+// impliedPorts are opened on the host of another listener. Their flags are not passed.
 var impliedPorts = map[string]string{"stream": "5552"}
 
 // pluginPorts are the standard ports of the listeners that are off unless their flags are passed.

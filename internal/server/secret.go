@@ -109,10 +109,6 @@ func (c *config) secret() (text string, given bool, err error) {
 	if text == "" {
 		return keptSecret(c.Data)
 	}
-	// Peers of earlier releases know only the stored form, even if the file was saved in another encoding since.
-	if stored, _, err := keptSecret(c.Data); err == nil && decodeSecret(stored) == decodeSecret(text) {
-		text = stored
-	}
 	return text, true, nil
 }
 

@@ -35,7 +35,6 @@ type byteCount struct {
 	packets, retransmitted uint64
 }
 
-
 func (l *wire) count(p *parcel) *byteCount { return &l.counts[l.direction(p.from)][p.connection] }
 
 // bytesRead returns how many bytes of a connection have arrived.

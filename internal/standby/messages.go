@@ -30,7 +30,7 @@ type controlResponse struct {
 	Poll  *pollResponse // nil if the sender is not the primary of the requester's term
 	Heard int64         // as in controlRequest
 
-	Version int // the sender's cluster version; releases before 0.11.0 send none
+	Version int // the sender's cluster version
 }
 
 func (r *controlResponse) fields(c *wire.Coder) {

@@ -124,7 +124,7 @@ func noPrimaryFinding(s *links.Status) *LinkFinding {
 	formerPrimary := inPhase(s.Phase, standby.Fenced) || inPhase(s.PeerPhase, standby.Standby)
 	where := "the other cluster"
 	switch {
-	case s.PeerTerm == 0 || s.Term == s.PeerTerm && s.Phase == s.PeerPhase: // an earlier release omits PeerTerm
+	case s.PeerTerm == 0 || s.Term == s.PeerTerm && s.Phase == s.PeerPhase:
 		where = "the cluster with the newer data"
 	case s.Term > s.PeerTerm || s.Term == s.PeerTerm && formerPrimary:
 		where = "this cluster"

@@ -121,7 +121,7 @@ func (el elections) electLongestLog(st *stream) {
 	el.crown(st, best.disk, Loss{Epoch: best.epoch, Index: best.index, Cause: core.LossAllReplicas})
 }
 
-// needs says whether a stream in doubt waits even for a copy that is away: for those
+// needs reports whether a stream in doubt waits even for a copy that is away: for those
 // that may have acknowledged what no other has.
 func (st *stream) needs(m core.Member) bool {
 	switch {

@@ -89,7 +89,7 @@ func (v View) HasExplicitPlacement(id core.StreamID) bool {
 	return v.c.streams[id].hasExplicitPlacement()
 }
 
-// CanServe reports whether the living ones among some members can lead a stream without a loss.
+// CanServe reports whether the live ones among some members can lead a stream without a loss.
 func (v View) CanServe(id core.StreamID, members []core.Member, living func(core.NodeID) bool) bool {
 	return v.c.serving(v.c.streams[id], members, living) == servesAll
 }

@@ -71,12 +71,9 @@ func (d *Detector) stalled(now core.Time) bool {
 func (d *Detector) stalledUnlikeMost(now core.Time, c Cluster) bool {
 	pending := d.report.Stats.Pending
 	return pending > d.timeout && d.mostPeers(now, c, func(p *Peer) bool {
-		if !p.report.Reported { // an earlier release sends heartbeats only while its disk responds
-			return now-p.beatAt <= d.doubtAfter()
-		}
 		s := &p.report.Stats
 		began := now - p.beatAt + s.Idle + s.Latency
-		return began < pending/2 && p.history.longestFlush(now, stallWindow)*stallFactor < pending
+		return p.report.Reported && began < pending/2 && p.history.longestFlush(now, stallWindow)*stallFactor < pending
 	})
 }
 

@@ -74,7 +74,7 @@ func (p *Peer) Report() *core.Health {
 }
 
 // Introduced reports whether the peer has sent a heartbeat on this connection. Until then its
-// report is empty, like that of a healthy node of an earlier release.
+// report is empty.
 func (p *Peer) Introduced() bool { return p.introduced }
 
 var noReport core.Health

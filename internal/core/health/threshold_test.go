@@ -161,8 +161,7 @@ func TestStalledNodeIsDemotedOnlyIfItsPeersHaveFlushedQuicklySince(t *testing.T)
 		{"old flush", core.Health{Reported: true, Stats: core.DiskStats{Latency: 100 * ms, Idle: 400 * ms}}, 100 * ms, false},
 		{"fast flush", core.Health{Reported: true, Stats: core.DiskStats{Latency: pending/stallFactor - 1}}, 0, true},
 		{"slow flush", core.Health{Reported: true, Stats: core.DiskStats{Latency: pending / stallFactor}}, 0, false},
-		{"recent heartbeat of an earlier release", core.Health{}, doubtAfter, true},
-		{"old heartbeat of an earlier release", core.Health{}, doubtAfter + 1, false},
+		{"no report", core.Health{}, 0, false},
 	} {
 		c := newTestCluster(3)
 		n, now := c.nodes[0], c.now+tt.age

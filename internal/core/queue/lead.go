@@ -93,9 +93,8 @@ type behind struct {
 	offset, before core.Offset // before: what has this offset or a higher one comes later
 }
 
-// Lead makes this copy decide. All entries of earlier leaders must have been
-// applied: what one of them settled would be lent again otherwise. Every reserved
-// message may be in a consumer's hands: it counts as lent before.
+// Lead makes this replica the leader. All entries of earlier leaders must have been applied, or the messages that they
+// settled would be delivered again. Every reserved message counts as delivered, because a consumer may have it.
 func (q *Queue) Lead(now core.Now) {
 	s := &q.state
 	l := &leader{usedAt: now.Mono, taken: maps.Clone(s.sessions)}

@@ -388,7 +388,7 @@ func (w *world) lent(t *rapid.T, l Lending) {
 		w.active = c
 	}
 	if !w.reserved[l.Offset] || w.holding && l.Offset < w.under {
-		t.Fatalf("message %d is lent, reserved %v, held back below %d", l.Offset, w.reserved[l.Offset], w.under)
+		t.Fatalf("message %d is delivered, reserved %v, held back below %d", l.Offset, w.reserved[l.Offset], w.under)
 	}
 	if l.Returned != m.counts || m.everLent && !l.Again || !l.Again && m.inherited {
 		t.Fatalf("message %d was returned %d times, lent %v: %+v", l.Offset, m.counts, m.everLent, l)

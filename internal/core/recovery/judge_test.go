@@ -123,7 +123,7 @@ func TestTheHighestEpochThenIndexWins(t *testing.T) {
 		t.Fatal(err)
 	}
 	if st := c.ByName("s"); st.Epoch <= 9 || st.Gen != 2 || len(st.Members) != 3 || st.InSyncCount() != 1 {
-		t.Errorf("the stream goes on as %+v", st)
+		t.Errorf("the stream continues as %+v", st)
 	}
 	if missing := Missing(all[:2], []core.NodeID{4, 5}); len(missing) != 1 || missing[0] != 3 {
 		t.Errorf("%v are missing", missing)

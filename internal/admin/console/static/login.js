@@ -59,7 +59,7 @@ async function loadMethods(app, begin) {
   try {
     methods = await api.get('login');
   } catch (problem) {
-    methods = {}; // the node is starting, or it runs an older release that has only passwords
+    methods = {}; // the node is starting
     if (problem.status >= 500) app.wrong ||= problem.message;
   }
   await begin(undefined);

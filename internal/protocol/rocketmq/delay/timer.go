@@ -120,11 +120,11 @@ var Requests = []request.Row[func(*Timer, *conn.Conn, core.Now)]{
 	{Code: wire.RecallMessage, Permission: request.Topic("topic", auth.Write), Handler: (*Timer).recall},
 }
 
-// A recall is stored among the offsets, as two entries of interop.RecallGroup whose value is the delivery time. One key is the
-// message's unique key with its topic. The other is the unique key alone, for nodes of the first release.
+// A recall is stored among the offsets, as an entry of interop.RecallGroup whose value is the delivery time. Its key is the
+// message's unique key with its topic. Stored entries can also have the unique key alone.
 const (
 	recallKeepMs = 3600_000 // after the delivery time
-	// recallSample is how many stored entries each recall inspects for expiry. It adds two, so few expired ones remain.
+	// recallSample is how many stored entries each recall inspects for expiry. It adds one, so few expired ones remain.
 	recallSample = 16
 )
 
@@ -161,7 +161,7 @@ func (t *Timer) recall(c *conn.Conn, now core.Now) {
 	case remaining <= 0 || remaining >= t.Node.View.Group(broker).Settings.TimerMaxMs:
 		c.Fail(wire.IllegalOperation, "recall failed, timestamp invalid")
 	default:
-		records := append(t.expiredRecalls(now), offsets.Entry(interop.RecallGroup, recallKey(id, name), at), offsets.Entry(interop.RecallGroup, id, at))
+		records := append(t.expiredRecalls(now), offsets.Entry(interop.RecallGroup, recallKey(id, name), at))
 		t.Offsets.Append(records, func(err error) {
 			c.Locked(func(core.Now) {
 				if err != nil || a.Oneway {
