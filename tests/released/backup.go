@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 )
 
 // backupSuffix ends the name of a backup in testdata. The backup is of the archive with the same name.
@@ -24,7 +25,13 @@ var notInBackups = map[string]string{
 
 // makeBackup backs up an archive's cluster with the program that created the archive.
 func makeBackup(program, archive string) error {
-	return opened(program, archive, func(c *cluster, _ map[string]bool) error {
+	return opened(program, archive, func(c *cluster, has map[string]bool) error {
+		if has["rocket-late"] { // a message that becomes due during a backup is restored twice
+			if err := arrives(broker(1), "late", "by level", "by time"); err != nil {
+				return err
+			}
+			time.Sleep(5 * time.Second) // until the deliveries are recorded
+		}
 		_, err := c.run("backup create " + strings.TrimSuffix(archive, archiveSuffix) + backupSuffix)
 		return err
 	})

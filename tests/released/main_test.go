@@ -3,16 +3,37 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"trine/tests/support/nodes"
 )
 
-func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
+// archiveVariable makes the test binary check one archive instead of running the tests.
+const archiveVariable = "RELEASED_ARCHIVE"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(archiveVariable) != "" {
+		os.Exit(nodes.Main(checkArchive))
+	}
+	os.Exit(nodes.Main(m.Run))
+}
+
+func checkArchive() int {
+	failed, n, err := checkOne(os.Getenv("TRINE_TEST_BINARY"), os.Getenv(archiveVariable))
+	fmt.Printf("%d of %d features hold\n", n-len(failed), n)
+	if err != nil || len(failed) > 0 || n == 0 {
+		fmt.Println(strings.Join(failed, "\n"), err)
+		return 1
+	}
+	return 0
+}
 
 // intermediateCommits are commits that were not released, and whose format is not the current one.
 var intermediateCommits = []string{"1f2ec63", "934daff", "95b4187", "96efcfe", "adb6fb0", "b7a00d01", "c3fcf341",
@@ -42,16 +63,19 @@ func TestStoredDataOfEarlierReleasesOpens(t *testing.T) {
 	if os.Getenv("ARCHIVES") != "all" {
 		archives = slices.DeleteFunc(archives, checkedOnlyInSuites)
 	}
+	// The checks mostly wait. Each needs its own network, because all stored clusters have the same addresses.
+	var running errgroup.Group
+	running.SetLimit(3)
 	for _, name := range archives {
-		t.Run(filepath.Base(name), func(t *testing.T) {
-			failed, n, err := checkOne(program, name)
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, f := range failed {
-				t.Error(f)
-			}
-			t.Logf("%d of %d features hold", n-len(failed), n)
+		running.Go(func() error {
+			t.Run(filepath.Base(name), func(t *testing.T) {
+				out, err := nodes.Again(archiveVariable+"="+name, "TRINE_TEST_BINARY="+program).CombinedOutput()
+				if t.Logf("%s", out); err != nil {
+					t.Error(err)
+				}
+			})
+			return nil
 		})
 	}
+	_ = running.Wait() // the subtests report the failures
 }

@@ -44,6 +44,16 @@ func Main(run func() int) int {
 	return failOnDataRaces(func() int { return withAllTiered(run) })
 }
 
+// inside marks the process that runs in its own namespaces. Its value has their flags.
+const inside = "TRINE_TESTS_INSIDE"
+
+// Again returns a command that runs this test binary again with more variables. Main gives it another network.
+func Again(variables ...string) *exec.Cmd {
+	cmd := exec.Command(os.Args[0])
+	cmd.Env = append(os.Environ(), append(variables, inside+"=")...)
+	return cmd
+}
+
 var built struct {
 	once sync.Once
 	dir  string

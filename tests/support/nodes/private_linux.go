@@ -13,9 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inside marks the process that runs in namespaces of its own; its value says in which.
-const inside = "TRINE_TESTS_INSIDE"
-
 // setupFailed is the exit code of a process that may create namespaces but not configure them, as under AppArmor.
 const setupFailed = 77
 
