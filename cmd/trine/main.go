@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"trine/internal/cli"
 	"trine/internal/cli/access"
@@ -68,6 +69,7 @@ func program() *cobra.Command {
 	root.SetOut(term.Stdout)
 	root.SetErr(term.Stderr)
 	root.SetFlagErrorFunc(flagError)
+	root.SetUsageFunc(withPlainSwitches(root.UsageFunc()))
 	node := cli.NodeCommand()
 	node.AddCommand(server.AdvertiseCommand(), server.RecoverCommand())
 	for _, part := range []struct {
@@ -94,6 +96,22 @@ func program() *cobra.Command {
 		root.AddCommand(extra(root))
 	}
 	return root
+}
+
+// withPlainSwitches returns a usage function that lists a boolean flag as --json, instead of --json[=true|false].
+func withPlainSwitches(usage func(*cobra.Command) error) func(*cobra.Command) error {
+	// pflag adds that suffix if the value has the method IsBoolFlag, which this wrapper hides.
+	type plainValue struct{ pflag.Value }
+	hide := func(f *pflag.Flag) {
+		if f.Value.Type() == "bool" {
+			f.Value = plainValue{f.Value}
+		}
+	}
+	return func(cmd *cobra.Command) error {
+		cmd.LocalFlags().VisitAll(hide)
+		cmd.InheritedFlags().VisitAll(hide)
+		return usage(cmd)
+	}
 }
 
 // flagError adds advice to the error for an invalid flag, including the new name of a flag that was renamed.
