@@ -45,10 +45,15 @@ func (a *asker) describe(name string) (*Description, error) {
 // settingOf converts a topic setting. Its default is the value that applies without the topic's override.
 func settingOf(c *settings.Config) monitor.Setting {
 	known := settings.FindTopic(c.Name)
-	s := monitor.Setting{Name: c.Name, Value: *c.Value, Default: known.Default(), Description: *c.Documentation,
+	s := monitor.Setting{Name: c.Name, Default: known.Default(), Description: *c.Documentation,
 		Overridden: c.Source == kmsg.ConfigSourceDynamicTopicConfig, NoEffect: !known.HasEffect()}
+	if c.Value != nil {
+		s.Value = *c.Value
+	} else {
+		s.Warning = fmt.Sprintf("the value of %s is too long to show; set a shorter one, or remove it", c.Name)
+	}
 	for _, synonym := range c.ConfigSynonyms {
-		if synonym.Source != kmsg.ConfigSourceDynamicTopicConfig {
+		if synonym.Source != kmsg.ConfigSourceDynamicTopicConfig && synonym.Value != nil {
 			s.Default = *synonym.Value
 			break
 		}

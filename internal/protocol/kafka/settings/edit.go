@@ -38,6 +38,9 @@ func Edited(told map[string]string, edits []kmsg.IncrementalAlterConfigsRequestR
 			}
 			if e.Op == kmsg.IncrementalAlterConfigOpAppend {
 				told[e.Name] = added(list, *e.Value)
+				if size := len(told[e.Name]); size > valueBytesMax {
+					return nil, refuse("The value of %s would have %d bytes (maximum %d).", e.Name, size, valueBytesMax)
+				}
 			} else {
 				told[e.Name] = removed(list, *e.Value)
 			}

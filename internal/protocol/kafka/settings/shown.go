@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -72,15 +73,27 @@ func (b *Broker) Created(written map[string]string) []kmsg.CreateTopicsResponseT
 	for i := range Topics {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		value, from := Topics[i].Value(written, b)
-		c.Name, c.Value, c.Source = Topics[i].Name, &value, int8(from)
+		c.Name, c.Value, c.Source = Topics[i].Name, encodable(value), int8(from)
 		out = append(out, c)
 	}
 	return out
 }
 
+// valueBytesMax is the size of the longest string that a response can contain.
+const valueBytesMax = math.MaxInt16
+
+// encodable returns a value for a response, or nil if it is too long. Stored settings can have such a value, and it
+// must not keep clients from reading the others.
+func encodable(value string) *string {
+	if len(value) > valueBytesMax {
+		return nil
+	}
+	return &value
+}
+
 func (a *Asked) show(name, value string, from Source, kind Kind) Config {
 	c := kmsg.NewDescribeConfigsResponseResourceConfig()
-	c.Name, c.Value, c.Source, c.ConfigType = name, &value, kmsg.ConfigSource(from), kmsg.ConfigType(kind)
+	c.Name, c.Value, c.Source, c.ConfigType = name, encodable(value), kmsg.ConfigSource(from), kmsg.ConfigType(kind)
 	c.IsDefault = from == OfDefault
 	if a.Texts {
 		text := Text(name)
@@ -93,7 +106,7 @@ func showSynonyms(all []Value) []kmsg.DescribeConfigsResponseResourceConfigConfi
 	var out []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 	for i := range all {
 		s := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-		s.Name, s.Value, s.Source = all[i].Name, &all[i].Value, kmsg.ConfigSource(all[i].Source)
+		s.Name, s.Value, s.Source = all[i].Name, encodable(all[i].Value), kmsg.ConfigSource(all[i].Source)
 		out = append(out, s)
 	}
 	return out
