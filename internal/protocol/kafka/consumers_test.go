@@ -237,6 +237,21 @@ func withLongString(q kmsg.Request, version int16) []byte {
 	return b
 }
 
+// Produce and Fetch have their own decoders.
+func TestProduceOrFetchWithAnOverlongStringClosesItsConnection(t *testing.T) {
+	for name, request := range map[string][]byte{
+		"transactional ID": withLongString(&kmsg.ProduceRequest{Acks: -1, TransactionID: new(longString)}, 9),
+		"produced topic":   withLongString(&kmsg.ProduceRequest{Acks: -1, Topics: []kmsg.ProduceRequestTopic{{Topic: longString}}}, 9),
+		"fetched topic":    withLongString(&kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{{Topic: longString}}}, 12),
+		"rack":             withLongString(&kmsg.FetchRequest{Rack: longString}, 12),
+	} {
+		p := newPeer(t, Config{})
+		if err := p.feed(request); err != nil || p.w.err == nil {
+			t.Errorf("%s: got %v, and the connection has ended with %v", name, err, p.w.err)
+		}
+	}
+}
+
 func TestRequestWithAnOverlongStringClosesItsConnection(t *testing.T) {
 	for name, request := range map[string][]byte{
 		"group":  withLongString(&kmsg.JoinGroupRequest{Group: longString}, 9),

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
@@ -23,10 +24,13 @@ func (r *Reader) Count() int {
 	return max(0, int(r.ArrayLen()))
 }
 
-// Name reads a string without copying it: it lives as long as the frame.
+// Name reads a string without copying it: it lives as long as the frame. A string of more than 32,767 bytes makes the
+// request malformed, as in Kafka.
 func (r *Reader) Name() string {
 	if r.Flexible {
-		return r.UnsafeCompactString()
+		name := r.UnsafeCompactString()
+		r.checkLength(name)
+		return name
 	}
 	return r.UnsafeString()
 }
@@ -34,9 +38,19 @@ func (r *Reader) Name() string {
 // NullableName is Name where there may be none.
 func (r *Reader) NullableName() *string {
 	if r.Flexible {
-		return r.UnsafeCompactNullableString()
+		name := r.UnsafeCompactNullableString()
+		if name != nil {
+			r.checkLength(*name)
+		}
+		return name
 	}
 	return r.UnsafeNullableString()
+}
+
+func (r *Reader) checkLength(name string) {
+	if len(name) > math.MaxInt16 {
+		r.Span(len(r.Src) + 1) // kbin has no other way to mark its input as malformed
+	}
 }
 
 // Records reads nullable bytes, which alias the frame.
