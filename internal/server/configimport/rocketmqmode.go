@@ -67,7 +67,8 @@ func (c *converter) slaveFile() string {
 		}
 		other := newConverter(Options{})
 		text, err := readSettings(name)
-		if err != nil || other.parseProperties(name, text) != nil {
+		// No value of this file is imported, so its encoding does not matter.
+		if err != nil || other.parseProperties(name, strings.ToValidUTF8(text, "?")) != nil {
 			continue
 		}
 		if strings.EqualFold(other.value("brokerRole"), "SLAVE") && other.value("brokerName") == c.value("brokerName") {

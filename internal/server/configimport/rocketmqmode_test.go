@@ -16,6 +16,7 @@ func TestRocketMQModesAreConverted(t *testing.T) {
 		{master + "brokerRole=SYNC_MASTER\nflushDiskType=SYNC_FLUSH", "", "", []string{`rocketmq.mode = "sync"`, `rocketmq.flush = "sync"`}},
 		{master + "brokerRole=ASYNC_MASTER\nflushDiskType=ASYNC_FLUSH", slave, "", []string{`rocketmq.mode = "async"`, `rocketmq.flush = "async"`}},
 		{master + "brokerRole=ASYNC_MASTER", "brokerName=west\nbrokerRole=SLAVE", "", []string{"!rocketmq.mode", "!rocketmq.flush", "#   no file in this directory"}},
+		{master + "brokerRole=ASYNC_MASTER", slave + "storePathRootDir=/donn\xe9es\n", "", []string{`rocketmq.mode = "async"`}},
 		{slave, "", "brokerId brokerRole", []string{"!rocketmq.mode"}},
 		{master + "brokerRole=MASTER\nflushDiskType=SYNC", "", "brokerRole flushDiskType", []string{"!rocketmq."}},
 		{master + "brokerRole=SYNC_MASTER\ninSyncReplicas=2", "", "inSyncReplicas", nil},
