@@ -55,6 +55,21 @@ func TestInvalidSettingsAreRefusedWithoutTheirSecrets(t *testing.T) {
 	}
 }
 
+func TestCredentialsFileMayHaveUndecodableBytesOnlyInComments(t *testing.T) {
+	const keys = "[default]\naws_access_key_id = id\naws_secret_access_key = s3cret"
+	for text, want := range map[string]string{
+		"# cl\xe9s\n ; cl\xe9s\n" + keys:     "",
+		keys + "\xa0\n":                      "line 3: invalid character encoding",
+		strings.ReplaceAll(keys, "\n", "\r"): "line 1: carriage return",
+	} {
+		file := writeFile(t, filepath.Join(t.TempDir(), "keys"), text)
+		_, err := s3.Open(s3.Config{URL: "s3://bucket", Endpoint: "http://127.0.0.1:1", CredentialsFile: file})
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
 func TestVariablesSelectEndpointRegionAndCA(t *testing.T) {
 	server := startServer(t)
 	secure := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 
@@ -111,8 +112,11 @@ func (f keyFile) RetrieveWithCredContext(*credentials.CredContext) (credentials.
 	return f.Retrieve()
 }
 
+// keyFileSyntax finds the comments in a credentials file, for textfile.Check.
+var keyFileSyntax = regexp.MustCompile(`(?m)(?:^|[ \t\]])([#;][^\r\n]*)`)
+
 func (f keyFile) Retrieve() (credentials.Value, error) {
-	text, err := textfile.ReadUnchecked(string(f), textfile.SmallMax)
+	text, err := textfile.ReadSyntax(string(f), textfile.SmallMax, keyFileSyntax)
 	if err != nil {
 		return credentials.Value{}, fmt.Errorf("read the bucket's credentials file: %w", err)
 	}
