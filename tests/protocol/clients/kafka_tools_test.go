@@ -23,6 +23,7 @@ var kafkaTools = tools{"testdata/kafka-tools.script", "testdata/kafka-tools.txt"
 	{regexp.MustCompile(`HOST +\(\d+\)`), `HOST (N)`},
 	{regexp.MustCompile(`[\w-]{22}( +/HOST)`), `ID$1`},
 	{regexp.MustCompile(`(records_consumed","count":)\d+`), `${1}N`},
+	{regexp.MustCompile(`("partition":\d+),("offset":\d+)`), `$2,$1`},
 	{regexp.MustCompile(`("partition":\d+),("topic":"[^"]*")`), `$2,$1`}, // in the order in which Java lists its getters
 	{regexp.MustCompile(`^\s*(at |\w+\(\d+\): |trine\.(mode|min\.zones)=).*`), ``},
 }}

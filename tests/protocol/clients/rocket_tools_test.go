@@ -20,7 +20,7 @@ var rocketTools = tools{"testdata/rocket-tools.script", "testdata/rocket-tools.t
 	{regexp.MustCompile(`\b(1[789]\d{11}|20\d{12,15}|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(,\d+)?)\b`), `TIME`},
 	{regexp.MustCompile(`\b[0-9A-F]{32}\b`), `ID`},
 	{regexp.MustCompile(`\S*/rocket-tools\d+`), `DIR`},
-	{regexp.MustCompile(`(@|\$\$Lambda\$)[0-9a-f]+\S*$`), ``},
+	{regexp.MustCompile(`(@|\$\$Lambda[$/])[0-9a-f]+\S*$`), ``},
 	{regexp.MustCompile(`(?i)((commitlog|physic) ?offset[:=] *|spentTimeMills=|MaxOffset\t|"counter":|rt=|broker-\d +\d +true +)\d+`), `${1}N`},
 	{regexp.MustCompile(`(write perm of .* OK, )[1-9]\d*`), `${1}N`}, // topics
 	{regexp.MustCompile(`^(\w+ *: |.*"messageAverageSize":").*(\d|\bN\b).*`), `${1}N`},

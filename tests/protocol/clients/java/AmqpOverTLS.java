@@ -8,7 +8,7 @@ public class AmqpOverTLS {
         for (String way : new String[] {"sockets", "nio"}) {
             ConnectionFactory f = new ConnectionFactory();
             f.setHost(args[0]);
-            f.useSslProtocol("TLSv1.3"); // trusts everybody
+            f.useTlsWithNoVerification(); // the latest version, TLS 1.3
             if (way.equals("nio")) f.useNio();
             for (int i = 0; i < n; i++) {
                 try (Connection c = f.newConnection()) {
