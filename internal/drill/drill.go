@@ -104,6 +104,10 @@ func (o *Options) check() error {
 		return errors.New("the upgrade and downgrade faults require --upgrade-from PROGRAM")
 	} else if !swaps && o.Older != "" {
 		return errors.New("--upgrade-from applies only to the upgrade and downgrade faults")
+	} else if swaps {
+		if err := checkUpgradeSource(o.Older); err != nil {
+			return fmt.Errorf("invalid --upgrade-from %s: %w", o.Older, err)
+		}
 	}
 	for _, m := range o.Modes {
 		if !slices.ContainsFunc(o.Faults, modeNamed(m).uses) {
