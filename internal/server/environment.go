@@ -38,6 +38,9 @@ func (c *config) environment(variables []string) error {
 		name, value, _ := strings.Cut(v, "=")
 		field, ok := byName[name]
 		if !ok {
+			if current := term.CurrentName(name); byName[current].IsValid() { // ignoring it could reduce the number of replicas
+				return fmt.Errorf("unknown environment variable %s: did you mean %s?", name, current)
+			}
 			continue
 		}
 		if err := setField(field, value); err != nil {

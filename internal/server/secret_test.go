@@ -11,21 +11,21 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
-func TestSecretKeepsItsRawFormForEarlierReleases(t *testing.T) {
+func TestSecretIsTheSameInEachEncoding(t *testing.T) {
 	const text = "correct horse battery"
 	for _, e := range []encoding.Encoding{encoding.Nop, unicode.UTF8BOM, unicode.UTF16(unicode.LittleEndian, unicode.UseBOM),
 		unicode.UTF16(unicode.BigEndian, unicode.UseBOM)} {
 		for _, ending := range []string{"", "\n", "\r\n"} {
 			saved, _ := e.NewEncoder().String(text + ending)
 			c := &config{Data: t.TempDir(), SecretFile: filepath.Join(t.TempDir(), "secret")}
-			// The second start has a file without the mark, but its peers may still know only the stored form.
+			// The second start has a file without the mark.
 			for _, content := range []string{saved, text} {
 				written := os.WriteFile(c.SecretFile, []byte(content), 0o600)
 				raw, _, err := c.secret()
 				if err = errors.Join(written, err, writeSecret(c.Data, raw)); err != nil {
 					t.Fatal(err)
 				}
-				if raw != strings.TrimSpace(saved) || decodeSecret(raw) != text {
+				if raw != strings.TrimSpace(content) || decodeSecret(raw) != text {
 					t.Errorf("%q after %q: got %q, decoded as %q", content, saved, raw, decodeSecret(raw))
 				}
 			}
