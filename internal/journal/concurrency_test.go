@@ -3,10 +3,12 @@
 package journal
 
 import (
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest/leaks"
@@ -65,7 +67,20 @@ func (c *crowd) write(road core.Flush, ids ...core.StreamID) {
 		for _, id := range ids {
 			c.wrote[id].Store(int64(i))
 		}
+		if i == crowdTurns/2 {
+			c.awaitCleaner()
+		}
 	}
+}
+
+// awaitCleaner keeps the writers from finishing before the cleaner has been scheduled and has done some work.
+func (c *crowd) awaitCleaner() {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if st := c.j.Stats(); st.Recycled > 0 && st.CopiedBytes > 0 {
+			return
+		}
+	}
+	c.report(errors.New("the cleaner has neither copied nor recycled anything beside the writers"))
 }
 
 func (c *crowd) read(id core.StreamID) {
