@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 	"testing"
+	"testing/cryptotest"
 
 	"trine/internal/core"
 	"trine/internal/core/shard/request"
@@ -114,6 +115,9 @@ func newTestCluster(t testing.TB, size int, zones ...string) *testCluster {
 
 // newConfiguredCluster is like newTestCluster, but lets configure change the configuration of each node.
 func newConfiguredCluster(t testing.TB, size int, configure func(*Config)) *testCluster {
+	if t, ok := t.(*testing.T); ok {
+		cryptotest.SetGlobalRandom(t, 1) // Raft takes its election timeouts from crypto/rand
+	}
 	c := &testCluster{t: t, now: core.Second}
 	var voters []core.Member
 	for id := core.NodeID(1); int(id) <= size; id++ {
