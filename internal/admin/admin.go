@@ -78,6 +78,7 @@ type Admin struct {
 
 	liveness liveness
 	requests auth.OpenRequests
+	table    table
 	jobs     []func(user string) []protocol.Job // see ListJobs
 }
 
@@ -223,6 +224,10 @@ func (a *Admin) Routes() []string { return a.mux.Routes() }
 // ServeHTTP answers one request. A browser that knows a login sends it with whatever any page
 // asks for, so changes are refused that come from pages elsewhere.
 func (a *Admin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	httpjson.WithPlanPrefix(http.HandlerFunc(a.serveHTTP)).ServeHTTP(w, r)
+}
+
+func (a *Admin) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	if _, err := a.seam(); err != nil && a.lacksAPIRoute(r) { // a starting node has not added all routes yet
 		httpjson.WriteProblem(w, http.StatusServiceUnavailable, core.KindOf(err), err)
 		return

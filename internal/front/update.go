@@ -86,6 +86,13 @@ func AwaitUpdate(ctx context.Context, c Cluster, plan func(*Tx) error) (err erro
 	return err
 }
 
+// Preview calls plan like AwaitUpdate, but returns its changes instead of committing them.
+func Preview(c Cluster, plan func(*Tx) error) ([]core.Change, error) {
+	tx := newTx(c)
+	err := plan(tx)
+	return tx.changes, err
+}
+
 // Observe returns c with a Put that calls begin before it proposes changes, and end with the result. An update can make
 // several proposals, and their changes include its conditions.
 func Observe(c Cluster, begin func([]core.Change) (end func(error))) Cluster {

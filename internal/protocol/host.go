@@ -18,6 +18,8 @@ import (
 	"trine/internal/service/auth"
 	"trine/internal/service/bulk"
 	"trine/internal/service/counters"
+	"trine/internal/service/definitions"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/links"
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
@@ -90,6 +92,8 @@ type Secured struct{ Protocol, At, Cert, CA string }
 // HTTP is where all protocols show metrics, and answer operators.
 type HTTP interface {
 	Handle(pattern string, h http.Handler)
+	Route(routes ...httpjson.Route)    // endpoints of Trine's API
+	Define(p definitions.Provider)     // sections of trine definitions
 	Expose(path string, s prom.Source) // metrics
 	Tell(s monitor.Source)             // groups and clients
 	Operate(q monitor.Queues)          // queues that operators change by their protocol's rules

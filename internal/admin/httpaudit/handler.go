@@ -106,6 +106,10 @@ func (q *request) record(notes auth.Notes) (audit.Record, bool) {
 	if operation == "" || operation == UnknownOperation && notes.Caller == nil && !succeeded {
 		return audit.Record{}, false
 	}
+	dryRun, _ := strconv.ParseBool(q.URL.Query().Get("dry_run"))
+	if dryRun && succeeded && q.Method != http.MethodGet { // commands plan each change first; only a refusal is of interest
+		return audit.Record{}, false
+	}
 	r := audit.Record{Operation: operation, Outcome: audit.Success}
 	// The text of an error can quote the body, so only that of a denial is recorded.
 	switch statusText := strings.TrimSpace("HTTP " + strconv.Itoa(status) + " " + http.StatusText(status)); {
@@ -129,7 +133,9 @@ func (q *request) record(notes auth.Notes) (audit.Record, bool) {
 	r.Object.Kind, _, _ = strings.Cut(r.Operation, ".")
 	delete(q.values, "name")
 	delete(q.values, "vhost")
-	r.Details = q.values
+	if r.Details = q.values; dryRun {
+		r.Details["dry_run"] = "true"
+	}
 	return r, true
 }
 

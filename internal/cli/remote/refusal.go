@@ -15,12 +15,14 @@ import (
 
 	"trine/internal/cli/term"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 )
 
 // Refusal is an error response from a node.
 type Refusal struct {
 	Code   int    // HTTP status
 	Reason string // the node's own text, if it sent one
+	Kind   string // the category of the error, if the node sent one; see core.Kind
 	TooOld bool   // the node does not have the route
 	text   string
 
@@ -96,6 +98,9 @@ var tokenReasons = map[string]string{
 func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	reason := problem(body)
+	if rest, ok := strings.CutPrefix(u.RawPath, httpjson.PlanPrefix); ok && resp.Header.Get(httpjson.PlanHeader) != "" {
+		u = &url.URL{Scheme: u.Scheme, Host: u.Host, RawPath: "/api/" + rest, Path: "/api/" + u.Path[len(httpjson.PlanPrefix):]}
+	}
 	if isUnknownRoute(u, resp, reason) {
 		return &Refusal{Code: resp.StatusCode, Reason: reason, TooOld: true, text: fmt.Sprintf(
 			"the node at %s is too old for this command (it does not support %s %s); upgrade it, or specify a newer node with --http",
@@ -124,6 +129,10 @@ func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 	}
 	r := &Refusal{Code: resp.StatusCode, Reason: reason, text: fmt.Sprintf("node at %s: %s", c.At, term.Text(text)),
 		passwordRefused: refusesPassword(u, resp, reason)}
+	var details httpjson.Problem
+	if json.Unmarshal(body, &details) == nil {
+		r.Kind = details.Kind
+	}
 	if r.passwordRefused && c.login != nil {
 		c.login.refused.Store(r)
 	}

@@ -133,7 +133,10 @@ func Confirm(yes bool, what string) error {
 	if yes || !Asked() {
 		return nil
 	}
-	fmt.Fprintf(Stderr, "%s Continue? [y/N] ", what)
+	if !strings.HasSuffix(what, "\n") {
+		what += " "
+	}
+	fmt.Fprintf(Stderr, "%sContinue? [y/N] ", what)
 	answer, err := textfile.FirstLine(os.Stdin)
 	if err != nil {
 		fmt.Fprintln(os.Stderr)

@@ -22,7 +22,11 @@ func BeginChange(r *http.Request, c front.Cluster) error {
 		return &core.Error{Op: "parse request", Kind: core.Invalid, Err: err}
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
-	err = front.Agreed(r.Context(), c)
+	return awaitMetadata(r, c)
+}
+
+func awaitMetadata(r *http.Request, c front.Cluster) error {
+	err := front.Agreed(r.Context(), c)
 	if front.IsAlone(err) { // some changes need no majority, such as the purge of a local queue
 		err = nil
 	}

@@ -1,16 +1,20 @@
 package httpjson
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
+	"slices"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/service/auth"
+	"trine/internal/service/operation"
 )
 
 // The limits of a request to an Endpoint.
@@ -19,17 +23,121 @@ const (
 	requestTimeout = 10 * time.Second
 )
 
-// API creates the handlers of the routes that a protocol adds to Trine's HTTP API.
+// API serves routes for one node.
 type API struct {
 	Gate    *auth.Gate
 	Cluster front.Cluster
+	Nodes   *auth.Nodes // recognizes the requests of other nodes; it is optional
 }
 
 // Request is an authenticated request.
 type Request struct {
 	*http.Request
-	Caller auth.Principal
-	api    API
+	Caller   auth.Principal // the zero value if another node has sent the request
+	Planning Planning       // of a change
+
+	api      API
+	fromNode bool
+}
+
+// Serve authenticates and authorizes a request, and passes it to the route's handler.
+func (a API) Serve(route *Route, w http.ResponseWriter, r *http.Request) {
+	timeout := cmp.Or(route.Timeout, requestTimeout)
+	if timeout != NoTimeout {
+		ctx, cancel := context.WithTimeout(r.Context(), timeout)
+		defer cancel()
+		r = r.WithContext(ctx)
+	}
+	if route.Body != reflect.TypeFor[Binary]() {
+		r.Body = LimitBody(w, r, cmp.Or(route.BodyLimit, bodyLimit))
+	}
+	fail := func(err error) {
+		auth.RecordDenial(r, err)
+		if errors.Is(err, context.DeadlineExceeded) && timeout != NoTimeout {
+			err = explainTimeout(err, timeout)
+		}
+		WriteProblem(w, Status(err), core.KindOf(err), err)
+	}
+	request := &Request{Request: r, api: a, fromNode: route.Access == Monitoring && a.Nodes != nil && a.Nodes.Signed(r)}
+	if !request.fromNode {
+		var ok bool
+		if request.Caller, ok = a.Authenticate(w, r, fail); !ok {
+			return
+		}
+		if err := request.admit(route.Access); err != nil {
+			fail(err)
+			return
+		}
+	}
+	if err := route.serve(w, request); err != nil {
+		fail(err)
+	}
+}
+
+// Handler returns a handler that serves the routes.
+func (a API) Handler(routes ...Route) *Mux {
+	mux := new(Mux)
+	for _, route := range routes {
+		mux.HandleFunc(route.Method()+" "+route.Path(), func(w http.ResponseWriter, r *http.Request) { a.Serve(&route, w, r) })
+	}
+	return mux
+}
+
+// timeoutError replaces the text of context.DeadlineExceeded.
+type timeoutError time.Duration
+
+func (e timeoutError) Error() string {
+	return fmt.Sprintf("no response from the cluster within %v; the request may still take effect; "+
+		"run trine status to check that a majority of the nodes is up", time.Duration(e))
+}
+
+func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
+
+func explainTimeout(err error, timeout time.Duration) error {
+	if partial, ok := errors.AsType[*operation.PartialError](err); ok {
+		return operation.Partial(partial.Done, timeoutError(timeout))
+	}
+	return timeoutError(timeout)
+}
+
+func (r *Request) admit(access Access) error {
+	cluster := auth.Resource{Type: auth.Cluster}
+	switch access {
+	case Permissions:
+		return nil
+	case AnyTag:
+		account, _ := r.api.Gate.AccountOf(r.Caller)
+		tags := []string{auth.AdministratorTag, auth.MonitoringTag, auth.PolicymakerTag, auth.ManagementTag}
+		if account.Super || slices.ContainsFunc(tags, func(tag string) bool { return slices.Contains(account.Tags, tag) }) {
+			return nil
+		}
+		return auth.MissingTag(r.Caller, account.Tags, auth.ManagementTag)
+	case Monitoring:
+		return r.api.Gate.Check(r.Caller, auth.Need{Resource: cluster, Op: auth.Describe})
+	}
+	return r.api.Gate.Check(r.Caller, auth.Need{Resource: cluster, Op: auth.Alter})
+}
+
+// begin is BeginChange for a route. An upload is too large to be buffered.
+func (r *Request) begin(buffer bool) error {
+	if buffer {
+		return BeginChange(r.Request, r.api.Cluster)
+	}
+	return awaitMetadata(r.Request, r.api.Cluster)
+}
+
+func (r *Request) respond(w http.ResponseWriter, status int, result any) {
+	if _, none := result.(None); none {
+		w.WriteHeader(status)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	e := json.NewEncoder(w)
+	if !r.fromNode {
+		e.SetIndent("", "  ")
+	}
+	_ = e.Encode(result) // fails only if the client is gone
 }
 
 // Authenticate returns the caller of r, and reports whether it has succeeded. It responds with status 401 if the
@@ -40,6 +148,10 @@ func (a API) Authenticate(w http.ResponseWriter, r *http.Request, fail func(erro
 		if r.Header.Get(auth.ConsoleHeader) == "" { // the console has its own login form
 			w.Header().Set("WWW-Authenticate", `Basic realm="Trine"`)
 		}
+		if !a.Gate.HasBackends() { // no directory can lock the account
+			w.Header().Set("Retry-After", "1")
+		}
+		auth.RecordDenial(r, err)
 		WriteProblem(w, http.StatusUnauthorized, core.Denied, err)
 	} else if err != nil {
 		fail(err)
@@ -65,7 +177,7 @@ func (a API) Endpoint(handle func(*Request) (any, error)) http.Handler {
 		if !ok {
 			return
 		}
-		switch result, err := handle(&Request{r, caller, a}); {
+		switch result, err := handle(&Request{Request: r, Caller: caller, api: a}); {
 		case err != nil:
 			fail(err)
 		case result == nil:

@@ -8,19 +8,25 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/service/auth"
+	"trine/internal/service/operation"
 )
 
 // Problem is the body of an error response.
 type Problem struct {
-	Error string `json:"error"`
-	Kind  string `json:"kind"`
+	Error string             `json:"error" doc:"the message"`
+	Kind  string             `json:"kind" doc:"the category, such as invalid, not found or exists already"`
+	Done  []operation.Change `json:"done,omitempty" doc:"the changes that were made before the request failed"`
 }
 
 // WriteProblem sends err as an error response.
 func WriteProblem(w http.ResponseWriter, status int, kind core.Kind, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(Problem{Message(err), kind.String()}) // fails only if the client is gone
+	problem := Problem{Error: Message(err), Kind: kind.String()}
+	if partial, ok := errors.AsType[*operation.PartialError](err); ok {
+		problem.Done = partial.Done
+	}
+	_ = json.NewEncoder(w).Encode(problem) // fails only if the client is gone
 }
 
 // Message returns the text of err for a user. It omits the kind of a core.Error whose detail says the same.

@@ -1,6 +1,7 @@
 package httpjson
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -19,6 +20,9 @@ func Decode(body io.Reader, v any) error {
 	d.DisallowUnknownFields()
 	d.UseNumber()
 	err := d.Decode(v)
+	if err == nil && d.More() {
+		err = fmt.Errorf("invalid JSON: unexpected text after byte %d", d.InputOffset())
+	}
 	var syntax *json.SyntaxError
 	var mismatch *json.UnmarshalTypeError
 	switch {
@@ -36,6 +40,51 @@ func Decode(body io.Reader, v any) error {
 		err = errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
 	return &core.Error{Op: "parse request", Kind: core.Invalid, Err: err}
+}
+
+// DecodeChange is like Decode, but also checks the top-level fields against their tags, which are described at Route.
+// An empty text or list would otherwise count as an omitted field, which often selects everything.
+func DecodeChange(body io.Reader, v any) error {
+	var text bytes.Buffer
+	if err := Decode(io.TeeReader(body, &text), v); err != nil {
+		return err
+	}
+	decoded := reflect.ValueOf(v).Elem()
+	if decoded.Kind() != reflect.Struct {
+		return nil
+	}
+	var given map[string]json.RawMessage
+	if json.NewDecoder(&text).Decode(&given) != nil || given == nil {
+		return core.Fail("parse request", core.Invalid, "the body must be an object")
+	}
+	for _, f := range Parameters(decoded.Type(), "json") {
+		name := NameOf(f, "json")
+		present := false
+		for key, raw := range given { // encoding/json ignores the case of names
+			present = present || strings.EqualFold(key, name) && string(raw) != "null"
+		}
+		if reason := checkField(reflect.Indirect(decoded.FieldByIndex(f.Index)), f.Tag, present); reason != "" {
+			return core.Fail(fmt.Sprintf("field %q", name), core.Invalid, "%s", reason)
+		}
+	}
+	return nil
+}
+
+func checkField(v reflect.Value, tag reflect.StructTag, present bool) (reason string) {
+	switch kind := v.Kind(); {
+	case !present && tag.Get("required") == "true":
+		return "a value is required"
+	case !present:
+		return ""
+	case (kind == reflect.String || kind == reflect.Slice) && v.Len() == 0 && tag.Get("empty") != "ok":
+		return emptyValue
+	case kind == reflect.Slice:
+		for i := 0; i < v.Len() && reason == ""; i++ {
+			reason = checkField(v.Index(i), tag, true)
+		}
+		return reason
+	}
+	return checkValue(v, tag)
 }
 
 // InvalidParameter returns the error for a request parameter whose value is not acceptable. why follows the value in

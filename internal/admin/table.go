@@ -1,0 +1,41 @@
+package admin
+
+import (
+	"net/http"
+	"sync"
+
+	"trine/internal/core"
+	"trine/internal/service/definitions"
+	"trine/internal/service/httpjson"
+)
+
+// table has what this package and the protocols have registered. They do so while the node already responds.
+type table struct {
+	mu        sync.Mutex
+	routes    []httpjson.Route
+	providers []definitions.Provider
+}
+
+// Route adds endpoints to Trine's API. They respond with status 503 until Begin.
+func (a *Admin) Route(routes ...httpjson.Route) {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	a.table.routes = append(a.table.routes, routes...)
+	for _, route := range routes {
+		a.mux.HandleFunc(route.Method()+" "+route.Path(), func(w http.ResponseWriter, r *http.Request) {
+			s, err := a.seam()
+			if err != nil {
+				httpjson.WriteProblem(w, httpjson.Status(err), core.KindOf(err), err)
+				return
+			}
+			httpjson.API{Gate: s.gate, Cluster: s.Cluster(), Nodes: s.nodes}.Serve(&route, w, r)
+		})
+	}
+}
+
+// Define adds the provider of some sections of the definitions.
+func (a *Admin) Define(p definitions.Provider) {
+	a.table.mu.Lock()
+	defer a.table.mu.Unlock()
+	a.table.providers = append(a.table.providers, p)
+}

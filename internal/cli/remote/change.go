@@ -1,0 +1,191 @@
+package remote
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"trine/internal/cli/term"
+	"trine/internal/core"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/operation"
+)
+
+// Trait determines which flags a command has besides --dry-run and --json.
+type Trait uint8
+
+// The traits of a command that changes something.
+const (
+	Creates     Trait = 1 << iota // it has --if-not-exists
+	Deletes                       // it has --if-exists, and Destroys
+	Destroys                      // it has --yes, and asks in a terminal if its plan destroys something
+	RequiresYes                   // like Destroys, but it always asks, and fails without a terminal
+)
+
+// Request is one request of a command. Its fields are the arguments of Client.Call.
+type Request struct {
+	Method, Path string
+	Query        url.Values
+	Body, Result any
+}
+
+// Changer runs a command that changes something, in the same way for all commands: it requests the plan, shows it, asks
+// for confirmation, and applies it.
+type Changer struct {
+	DryRun, JSON, Yes bool
+
+	// Output is printed for --json instead of the plan, unless it is nil or the command is a dry run.
+	Output any
+	// Plan is the plan of all requests, once Run has it.
+	Plan operation.Plan
+
+	client  *Client
+	cmd     *cobra.Command
+	traits  Trait
+	lenient bool // --if-exists or --if-not-exists
+}
+
+// Changer adds the flags for the traits to cmd.
+func (c *Client) Changer(cmd *cobra.Command, traits Trait) *Changer {
+	ch := &Changer{client: c, cmd: cmd, traits: traits}
+	flags := cmd.Flags()
+	flags.BoolVar(&ch.DryRun, "dry-run", false, "show the plan, and change nothing")
+	flags.BoolVar(&ch.JSON, "json", false, "output as JSON")
+	if ch.has(Deletes | Destroys | RequiresYes) {
+		flags.BoolVarP(&ch.Yes, "yes", "y", false, "skip the confirmation prompt")
+	}
+	if ch.has(Creates) {
+		flags.BoolVar(&ch.lenient, "if-not-exists", false, "succeed without a change if the object exists")
+	}
+	if ch.has(Deletes) {
+		flags.BoolVar(&ch.lenient, "if-exists", false, "succeed without a change if the object does not exist")
+	}
+	return ch
+}
+
+func (ch *Changer) has(traits Trait) bool { return ch.traits&traits != 0 }
+
+// Tolerates reports whether --if-exists or --if-not-exists turns an error into a success. Run checks this itself.
+func (ch *Changer) Tolerates(err error) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && ch.lenient && !r.TooOld && (ch.has(Deletes) && NotFound(err) || ch.has(Creates) && r.Kind == core.Exist.String())
+}
+
+// plannedRequest is a request that the node has validated.
+type plannedRequest struct {
+	Request
+	plan operation.Plan
+}
+
+// Run plans all requests before it applies the first, so none may depend on another. It then calls report to print the
+// result, unless the user has asked for JSON or there was nothing to do.
+func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
+	planned, err := ch.plan(requests)
+	if err != nil {
+		return err
+	}
+	for _, warning := range ch.Plan.Warnings {
+		term.Warn("%s", term.Text(warning))
+	}
+	if ch.DryRun || len(planned) == 0 {
+		return ch.print(false, nil)
+	}
+	confirmed, err := ch.confirm()
+	if err != nil {
+		return err
+	}
+	var done []operation.Change
+	for _, r := range planned {
+		query := url.Values{}
+		maps.Copy(query, r.Query)
+		if confirmed && r.plan.Confirmation != "" {
+			query.Set("confirm", r.plan.Confirmation)
+		}
+		if err := ch.client.Call(r.Method, r.Path, query, r.Body, r.Result); err != nil && !ch.Tolerates(err) {
+			return operation.Partial(done, err)
+		}
+		done = append(done, r.plan.Changes...)
+	}
+	return ch.print(true, report)
+}
+
+// Say returns a report that prints one line.
+func Say(format string, args ...any) func(io.Writer) {
+	return func(w io.Writer) { fmt.Fprintf(w, format+"\n", args...) }
+}
+
+// plan returns the requests that must be applied.
+func (ch *Changer) plan(requests []Request) (planned []plannedRequest, err error) {
+	ch.Plan = operation.Plan{Changes: []operation.Change{}}
+	for _, r := range requests {
+		path, inRabbitAPI := strings.CutPrefix(r.Path, "/api/")
+		if !inRabbitAPI {
+			path = strings.TrimPrefix(httpjson.Prefix, "/api/") + path
+		}
+		var p operation.Plan
+		err := ch.client.Call(r.Method, httpjson.PlanPrefix+path, r.Query, r.Body, &p)
+		refusal, _ := errors.AsType[*Refusal](err)
+		switch {
+		case refusal != nil && refusal.TooOld && !ch.DryRun: // a rolling upgrade needs the commands for nodes of both releases
+			p.Add(operation.Change{Action: operation.Run, Text: "Run " + ch.cmd.CommandPath() + " on a node that is too old to plan it",
+				Uncounted: ch.has(Deletes | Destroys)})
+		case ch.Tolerates(err):
+			continue
+		case err != nil:
+			return nil, err
+		}
+		ch.Plan.Add(p.Changes...)
+		ch.Plan.Warnings = append(ch.Plan.Warnings, p.Warnings...)
+		planned = append(planned, plannedRequest{r, p})
+	}
+	return planned, nil
+}
+
+// promptChangesMax limits the harmless changes that a prompt lists.
+const promptChangesMax = 30
+
+// confirm asks the user if that is necessary, and reports whether it has.
+func (ch *Changer) confirm() (bool, error) {
+	switch {
+	case ch.Yes || len(ch.Plan.Changes) == 0:
+	case ch.has(RequiresYes):
+		term.PrintPlan(term.Stderr, &ch.Plan, promptChangesMax)
+		return true, term.RequireYes(ch.cmd.InOrStdin(), term.Stderr)
+	case ch.has(Deletes|Destroys) && ch.Plan.Destroys() && term.Asked():
+		var plan strings.Builder
+		term.PrintPlan(&plan, &ch.Plan, promptChangesMax)
+		return true, term.Confirm(false, plan.String())
+	}
+	for i := range ch.Plan.Changes { // a script's user does not expect a loss from a changed setting
+		if c := &ch.Plan.Changes[i]; c.Action == operation.Update && c.Destroys() {
+			term.Warn("the change to %s %s", term.Text(c.Object()), term.Losses(c))
+		}
+	}
+	return false, nil
+}
+
+func (ch *Changer) print(applied bool, report func(io.Writer)) error {
+	w := ch.cmd.OutOrStdout()
+	switch {
+	case ch.JSON && applied && ch.Output != nil:
+		return term.JSON(w, ch.Output)
+	case ch.JSON:
+		return term.JSON(w, struct {
+			Applied bool `json:"applied"`
+			operation.Plan
+		}{applied, ch.Plan})
+	case applied:
+		report(w)
+	case len(ch.Plan.Changes) == 0:
+		fmt.Fprintln(w, "Nothing to change.")
+	default:
+		term.PrintPlan(w, &ch.Plan, 0)
+		fmt.Fprintln(w, "Dry run: nothing was changed.")
+	}
+	return nil
+}
