@@ -1,12 +1,10 @@
 package admin
 
 import (
-	"net/http"
 	"slices"
 
-	"trine/internal/core"
 	"trine/internal/service/auth"
-	"trine/internal/service/monitor"
+	"trine/internal/service/httpjson"
 )
 
 // Allowed lists the operations that the caller may perform. The console uses it to hide actions that would be refused.
@@ -20,14 +18,16 @@ type Allowed struct {
 var reportedOps = []auth.Op{auth.Create, auth.Alter, auth.Delete, auth.Describe, auth.Read, auth.Write,
 	auth.DescribeConfigs, auth.AlterConfigs}
 
+type allowedQuery struct {
+	Type  auth.Type `query:"type" required:"true" enum:"queue,exchange,group,transaction" doc:"a topic is a queue without a virtual host"`
+	VHost string    `query:"vhost"`
+	Name  string    `query:"name" doc:"without it, the response covers any resource of the type"`
+}
+
 // allowed evaluates only the caller's access rules, so it does not reveal whether a resource exists.
-func (a *Admin) allowed(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	q := r.URL.Query()
-	resource := auth.Resource{Type: auth.Type(q.Get("type")), Tenant: q.Get("vhost"), Name: q.Get("name")}
-	if !slices.Contains([]auth.Type{auth.Queue, auth.Exchange, auth.Group, auth.Transaction}, resource.Type) {
-		return nil, core.Fail("list allowed operations", core.Invalid,
-			"invalid type %q (use queue, exchange, group or transaction; a topic is a queue without a vhost)", resource.Type)
-	}
+func (a *Admin) allowed(r *httpjson.Request, q allowedQuery) (Allowed, error) {
+	c, v := a.viewer(r)
+	resource := auth.Resource{Type: q.Type, Tenant: q.VHost, Name: q.Name}
 	rules := c.gate.Snapshot()
 	may := func(op auth.Op, on auth.Resource) bool {
 		if on.Name == "" && on.Type != auth.Cluster {

@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/socket"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 )
 
@@ -24,16 +25,17 @@ func (a *Admin) localClients() []socket.Client {
 	return append(a.roster.Clients(), a.bulk.Subscribers.Clients()...)
 }
 
-func (a *Admin) clients(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+func (a *Admin) clients(r *httpjson.Request, q monitor.ClientFilter) (*monitor.Page[*monitor.Client], error) {
+	c, v := a.viewer(r)
 	list := c.survey.Clients
-	if q := r.URL.Query(); q.Get("fresh") != "" && cmp.Or(q.Get("page"), "1") == "1" { // later pages continue that list
+	if q.Fresh && q.Page <= 1 { // later pages continue that list
 		list = c.survey.ClientsNow
 	}
 	all, err := list(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	return monitor.FindClients(all.Items, v, r.URL.Query())
+	return monitor.FindClients(all.Items, v, q)
 }
 
 // endClientPath is where nodes ask each other to end a connection.

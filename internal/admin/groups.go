@@ -11,24 +11,6 @@ import (
 	"trine/internal/service/monitor"
 )
 
-func (a *Admin) groups(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	all, err := c.survey.Groups(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	found, err := monitor.FindGroups(all.Items, v, r.URL.Query())
-	if err == nil && len(found.Items) == 0 { // a new group may be missing from the cached list
-		if all, err = c.survey.GroupsNow(r.Context()); err == nil {
-			found, err = monitor.FindGroups(all.Items, v, r.URL.Query())
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	found.Missing = all.Silent
-	return found, nil
-}
-
 // group gives one group with its members and partitions.
 func (a *Admin) group(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
 	q := r.URL.Query()

@@ -2,10 +2,10 @@ package admin
 
 import (
 	"cmp"
-	"net/http"
 
 	"trine/internal/core"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 	"trine/internal/service/timeseries"
 )
@@ -28,14 +28,14 @@ func (a *Admin) recordHistory(survey *monitor.Survey) {
 }
 
 // history answers GET /history, to users who may see the subject.
-func (a *Admin) history(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	q, err := monitor.ParseChartQuery(r.URL.Query())
-	if err != nil {
-		return nil, err
+func (a *Admin) history(r *httpjson.Request, q monitor.ChartQuery) (*monitor.Chart, error) {
+	c, v := a.viewer(r)
+	if q.Range = cmp.Or(q.Range, "10m"); q.Of == "node" && q.Node == 0 {
+		return nil, core.Fail("read history", core.Invalid, "the parameter node is required")
 	}
 	switch q.Of {
 	case "object":
-		o, err := c.named(r, v, r.URL.Query())
+		o, err := c.find(r.Context(), v, monitor.Ref{Protocol: q.Protocol, VHost: q.VHost, Name: q.Name})
 		if err != nil {
 			return nil, err
 		}

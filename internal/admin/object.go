@@ -8,16 +8,18 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/interop/sharing"
 	"trine/internal/service/counters"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 )
 
 // routeObjects adds what is asked of queues and topics.
 func (a *Admin) routeObjects() {
 	for pattern, answer := range map[string]func(*side, *monitor.Viewer, *http.Request) (any, error){
-		"GET overview": a.overview, "GET objects": a.objects, "GET object": a.object, "GET messages": a.messages,
+		"GET messages":  a.messages,
 		"POST messages": a.publish, "POST purge": a.purge, "POST move-messages": a.moveMessages,
-		"POST requeue": a.requeue, "GET allowed": a.allowed,
+		"POST requeue": a.requeue,
 	} {
 		method, call, _ := strings.Cut(pattern, " ")
 		a.mux.HandleFunc(method+" /api/trine/v1/"+call, a.view(answer))
@@ -31,14 +33,20 @@ func (a *Admin) Operate(q monitor.Queues) { a.queues = q }
 // Count takes what counts the traffic of this node's clients. It is called before Begin.
 func (a *Admin) Count(t *counters.Tally) { a.traffic = t }
 
-// named finds the object that a request names.
-func (s *side) named(r *http.Request, v *monitor.Viewer, q url.Values) (*monitor.Object, error) {
-	front.Refresh(r.Context(), s.Cluster()) // else what it knew last
-	return s.survey.Get(r.Context(), v, q)
+// find returns the queue or topic that a request names. Without a majority, it uses the last known metadata.
+func (s *side) find(ctx context.Context, v *monitor.Viewer, ref monitor.Ref) (*monitor.Object, error) {
+	_ = front.Refresh(ctx, s.Cluster())
+	return s.survey.Get(ctx, v, ref)
 }
 
-func (a *Admin) object(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	o, err := c.named(r, v, r.URL.Query())
+// named finds the object that a request names.
+func (s *side) named(r *http.Request, v *monitor.Viewer, q url.Values) (*monitor.Object, error) {
+	return s.find(r.Context(), v, monitor.Ref{Protocol: sharing.Protocol(q.Get("protocol")), VHost: q.Get("vhost"), Name: q.Get("name")})
+}
+
+func (a *Admin) object(r *httpjson.Request, ref monitor.Ref) (*monitor.Detail, error) {
+	c, v := a.viewer(r)
+	o, err := c.find(r.Context(), v, ref)
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 	"trine/internal/util/background"
 )
@@ -79,7 +79,8 @@ const overviewGrace = 400 * time.Millisecond
 
 // overview answers GET /overview. Its parts are gathered concurrently; one that is late is named in Missing,
 // and continues in the background so that the next request finds it cached.
-func (a *Admin) overview(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+func (a *Admin) overview(r *httpjson.Request, _ httpjson.None) (*Overview, error) {
+	c, v := a.viewer(r)
 	ctx, cancel := context.WithTimeout(r.Context(), health.StatusWait(len(c.Streams().List("")))+overviewGrace)
 	defer cancel()
 	synced := await.SyncMetadata(ctx, c.Cluster())

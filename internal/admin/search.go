@@ -1,26 +1,22 @@
 package admin
 
 import (
-	"net/http"
-
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/messages"
 	"trine/internal/service/monitor"
 )
 
 // SearchRequest is the body of POST /messages/search.
 type SearchRequest struct {
-	Named
+	monitor.Ref
 	messages.Query
 }
 
 // searchMessages answers POST /messages/search. It changes nothing, but its cursor can be too long for a URL.
-func (a *Admin) searchMessages(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	var request SearchRequest
-	if err := decode(r, &request); err != nil {
-		return nil, err
-	}
-	o, err := c.named(r, v, request.query())
+func (a *Admin) searchMessages(r *httpjson.Request, _ httpjson.None, request SearchRequest) (*messages.SearchResult, error) {
+	c, v := a.viewer(r)
+	o, err := c.find(r.Context(), v, request.Ref)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/service/definitions"
 	"trine/internal/service/httpjson"
+	"trine/internal/service/monitor"
 )
 
 // table has what this package and the protocols have registered. They do so while the node already responds.
@@ -31,6 +32,12 @@ func (a *Admin) Route(routes ...httpjson.Route) {
 			httpjson.API{Gate: s.gate, Cluster: s.Cluster(), Nodes: s.nodes}.Serve(&route, w, r)
 		})
 	}
+}
+
+// viewer returns the serving node and the caller, for the handler of a route.
+func (a *Admin) viewer(r *httpjson.Request) (*side, *monitor.Viewer) {
+	s := a.side.Load()
+	return s, monitor.ViewerOf(s.gate, r.Caller)
 }
 
 // Define adds the provider of some sections of the definitions.

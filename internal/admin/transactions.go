@@ -10,13 +10,8 @@ import (
 )
 
 func (a *Admin) routeTransactions() {
-	a.mux.HandleFunc("GET /api/trine/v1/transactions", a.view(a.transactions))
 	a.mux.HandleFunc("DELETE /api/trine/v1/transaction", a.view(a.abortTransaction))
 	a.mux.HandleFunc("POST "+monitor.AbortPath, a.servePeers(a.abortForNode))
-}
-
-func (a *Admin) transactions(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	return c.survey.Transactions(r.Context(), v, r.URL.Query())
 }
 
 // abortTransaction requires the transaction's start time, so that it never aborts a later one with the same ID.

@@ -9,11 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -61,6 +63,10 @@ func (c *Client) CallStatus(method, path string, q url.Values, body, answer any)
 	}
 	if err := c.resolve(); err != nil {
 		return 0, err
+	}
+	if method == http.MethodGet { // a filter that the user has not set
+		q = maps.Clone(q)
+		maps.DeleteFunc(q, func(name string, values []string) bool { return slices.Equal(values, []string{""}) })
 	}
 	defer term.Waiting("waiting for the node at " + c.At)()
 	resp, err := c.Send(context.Background(), &c.HTTP, method, path, q, b)

@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net/url"
@@ -12,7 +11,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/service/httpjson"
 	"trine/internal/service/timeseries"
 )
 
@@ -37,32 +35,12 @@ var chartFields = map[string]map[string]int{
 
 // ChartQuery selects the subject and the period of a Chart.
 type ChartQuery struct {
-	Of       string // cluster, object, group, exchange or node
-	Protocol sharing.Protocol
-	VHost    string
-	Name     string
-	Node     core.NodeID
-	Range    string // 10m, 1h, 6h or 24h
-}
-
-// ParseChartQuery reads and validates the parameters of a request.
-func ParseChartQuery(q url.Values) (ChartQuery, error) {
-	c := ChartQuery{Of: q.Get("of"), Protocol: sharing.Protocol(q.Get("protocol")), VHost: q.Get("vhost"), Name: q.Get("name"),
-		Range: cmp.Or(q.Get("range"), "10m")}
-	if chartFields[c.Of] == nil {
-		return c, httpjson.InvalidParameter("of", c.Of, "is not cluster, object, group, exchange or node")
-	}
-	if _, known := chartRanges[c.Range]; !known {
-		return c, httpjson.InvalidParameter("range", c.Range, "is not 10m, 1h, 6h or 24h")
-	}
-	if c.Of == "node" {
-		n, err := strconv.ParseUint(q.Get("node"), 10, 16)
-		if err != nil {
-			return c, httpjson.InvalidParameter("node", q.Get("node"), "is not a node number")
-		}
-		c.Node = core.NodeID(n)
-	}
-	return c, nil
+	Of       string           `query:"of" required:"true" enum:"cluster,object,group,exchange,node" doc:"cluster and node require the monitoring tag"`
+	Protocol sharing.Protocol `query:"protocol" doc:"of an object or group"`
+	VHost    string           `query:"vhost" doc:"of a queue or exchange"`
+	Name     string           `query:"name" empty:"ok" doc:"of an object, group or exchange"`
+	Node     core.NodeID      `query:"node" minimum:"1"`
+	Range    string           `query:"range" enum:"10m,1h,6h,24h" doc:"the period (default 10m)"`
 }
 
 // Chart is the history of one subject. Intervals for which nothing is known have no point.
@@ -141,11 +119,10 @@ func (c *charts) withEarlierAnswers(q ChartQuery, answers map[core.NodeID][]time
 
 // tellSeries answers another node's request for ownSeries.
 func (s *Survey) tellSeries(q url.Values) (any, error) {
-	q.Set("of", q.Get("subject"))
-	q.Set("node", "0") // always this node
-	query, err := ParseChartQuery(q)
-	if err != nil {
-		return nil, err
+	query := ChartQuery{Of: q.Get("subject"), Protocol: sharing.Protocol(q.Get("protocol")), VHost: q.Get("vhost"), Name: q.Get("name"),
+		Range: q.Get("range")}
+	if _, known := chartRanges[query.Range]; !known || chartFields[query.Of] == nil {
+		return nil, core.Fail("read history", core.Invalid, "unknown subject %q or range %q", query.Of, query.Range)
 	}
 	return s.ownSeries(query), nil
 }

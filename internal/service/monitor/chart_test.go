@@ -2,12 +2,12 @@ package monitor
 
 import (
 	"fmt"
-	"net/url"
 	"testing"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/timeseries"
 )
 
@@ -70,9 +70,8 @@ func TestChartShowsRecordedRatesBacklogAndLag(t *testing.T) {
 		"of=cluster": {"in": 2.0},
 		fmt.Sprint("of=node&node=", s.Self().Node): {"disk_free": float64(1 << 30)},
 	} {
-		values, _ := url.ParseQuery(query)
-		q, err := ParseChartQuery(values)
-		if err != nil {
+		q := ChartQuery{Range: "10m"}
+		if err := httpjson.DecodeQuery(query, &q); err != nil {
 			t.Fatal(err)
 		}
 		c, err := s.survey.Chart(t.Context(), q)

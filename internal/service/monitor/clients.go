@@ -3,16 +3,18 @@ package monitor
 import (
 	"cmp"
 	"context"
-	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/socket"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 	"trine/internal/util/uptime"
 )
 
@@ -124,34 +126,49 @@ var clientNumbers = map[string]func(*Client) (float64, bool){
 	"since":   func(c *Client) (float64, bool) { return float64(c.Since), c.Since > 0 },
 }
 
-// FindClients gives the page of clients that a request asks for by protocol, user, group, node, name and sort,
-// of those that the viewer may see. What stands in name is in a client's name, address or user, or names a
-// connection as RabbitMQ does: CLIENT -> SERVER. With merge, the connections of one client are one item.
-func FindClients(all []Client, v *Viewer, q url.Values) (*Page[*Client], error) {
+// ClientFilter selects and sorts connections.
+type ClientFilter struct {
+	Protocol string      `query:"protocol" doc:"amqp, kafka, rocketmq, mqtt or stomp, optionally with a variant as in amqp/1.0"`
+	User     string      `query:"user"`
+	Group    string      `query:"group"`
+	Node     core.NodeID `query:"node" minimum:"1"`
+	Name     string      `query:"name" empty:"ok" doc:"a part of the client's name, address or user"`
+	Merge    bool        `query:"merge" doc:"list the connections of one Kafka or RocketMQ client as one item"`
+	Fresh    bool        `query:"fresh" doc:"bypass a cache, whose list can be 5 seconds old"`
+	Sort     string      `query:"sort" doc:"a field, with the prefix - for descending order"`
+	Paging
+}
+
+// FindClients returns a page of the matching clients that the viewer may see. The name in the filter can also identify a
+// connection as RabbitMQ does: CLIENT -> SERVER.
+func FindClients(all []Client, v *Viewer, q ClientFilter) (*Page[*Client], error) {
+	if p, _, _ := strings.Cut(q.Protocol, "/"); p != "" && p != "mqtt" && p != "stomp" && !slices.Contains(interop.Names(), p) {
+		return nil, httpjson.InvalidParameter("protocol", q.Protocol, "is not amqp, kafka, rocketmq, mqtt or stomp")
+	}
 	var visible, found []*Client
-	name := strings.ToLower(q.Get("name"))
+	name := strings.ToLower(q.Name)
 	for i := range all {
 		c := &all[i]
 		if !v.SeesClient(c) {
 			continue
 		}
 		visible = append(visible, c)
-		if p := q.Get("protocol"); p != "" && !strings.HasPrefix(c.FullProtocol()+"/", p+"/") ||
-			q.Get("user") != "" && !c.HasUser(q.Get("user")) ||
-			differs(q, "group", c.Group) || differs(q, "node", strconv.Itoa(int(c.Node))) ||
+		if p := q.Protocol; p != "" && !strings.HasPrefix(c.FullProtocol()+"/", p+"/") ||
+			q.User != "" && !c.HasUser(q.User) ||
+			differs(q.Group, c.Group) || differs(q.Node, c.Node) ||
 			!strings.Contains(strings.ToLower(strings.Join([]string{c.Name, c.Address + " -> " + c.Server, c.QualifiedUser()}, "\n")), name) {
 			continue
 		}
 		found = append(found, c)
 	}
 	total := len(visible)
-	if q.Get("merge") != "" {
+	if q.Merge {
 		found, total = MergeConnections(found), len(MergeConnections(visible))
 	}
-	if err := sortBy(found, cmp.Or(q.Get("sort"), "name"), clientTexts, clientNumbers); err != nil {
+	if err := sortBy(found, cmp.Or(q.Sort, "name"), clientTexts, clientNumbers); err != nil {
 		return nil, err
 	}
-	return Cut(q, found, total)
+	return Cut(q.Paging, found, total), nil
 }
 
 // assign fills in who reads a group's partitions where only the connections tell.

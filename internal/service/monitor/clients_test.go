@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"context"
-	"net/url"
 	"testing"
 
 	"trine/internal/core"
@@ -56,7 +55,7 @@ func TestAConnectionIsFoundByTheNameThatRabbitMQGivesIt(t *testing.T) {
 	_, v := newCrowd(t, 0)
 	all := []Client{{Name: "shop", Address: "10.0.0.7:4711", Server: "10.0.0.1:5672"}, {Address: "10.0.0.8:4711", Server: "10.0.0.1:5672"}}
 	for name, want := range map[string]int{"10.0.0.7:4711 -> 10.0.0.1:5672": 1, "SHOP": 1, "10.0.0.9": 0, ":4711": 2} {
-		if p, err := FindClients(all, v, url.Values{"name": {name}}); err != nil || p.Filtered != want {
+		if p, err := FindClients(all, v, ClientFilter{Name: name}); err != nil || p.Filtered != want {
 			t.Errorf("%q finds %+v, %v; should find %d", name, p, err, want)
 		}
 	}

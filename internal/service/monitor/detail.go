@@ -75,9 +75,16 @@ type Reader struct {
 	MemberCount int    `json:"member_count"`
 }
 
+// Ref identifies a queue or topic in a query string or a request body.
+type Ref struct {
+	Protocol sharing.Protocol `query:"protocol" json:"protocol" required:"true" enum:"amqp,kafka,rocketmq"`
+	VHost    string           `query:"vhost" json:"vhost,omitempty" doc:"the virtual host of a queue (default /)"`
+	Name     string           `query:"name" json:"name" required:"true"`
+}
+
 // Get finds an object that the viewer may see. It also finds a shared topic under its name in another protocol.
-func (s *Survey) Get(ctx context.Context, v *Viewer, q url.Values) (*Object, error) {
-	p, vhost, name := sharing.Protocol(q.Get("protocol")), q.Get("vhost"), q.Get("name")
+func (s *Survey) Get(ctx context.Context, v *Viewer, ref Ref) (*Object, error) {
+	p, vhost, name := ref.Protocol, ref.VHost, ref.Name
 	if p.HasVHosts() && vhost == "" {
 		vhost = "/"
 	}

@@ -3,7 +3,6 @@ package monitor
 import (
 	"cmp"
 	"context"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -273,9 +272,19 @@ var groupNumbers = map[string]func(*Group) (float64, bool){
 var groupTexts = map[string]func(*Group) string{"name": func(g *Group) string { return g.Name },
 	"protocol": func(g *Group) string { return string(g.Protocol) }, "state": func(g *Group) string { return g.State }}
 
-// FindGroups returns the page of groups that a request asks for by protocol, name, topic, state, type and sort, of those
-// that the viewer may see, without their members and partitions.
-func FindGroups(all []Group, v *Viewer, q url.Values) (*Page[*Group], error) {
+// GroupFilter selects and sorts consumer groups.
+type GroupFilter struct {
+	Protocol string `query:"protocol" enum:"kafka,rocketmq"`
+	Name     string `query:"name" empty:"ok" doc:"a part of the name"`
+	Topic    string `query:"topic" doc:"a topic that the group reads"`
+	State    string `query:"state" doc:"the group's state, such as stable or empty"`
+	Type     string `query:"type" enum:"classic,consumer,share"`
+	Sort     string `query:"sort" doc:"a field, with the prefix - for descending order"`
+	Paging
+}
+
+// FindGroups returns a page of the matching groups that the viewer may see, without their members and partitions.
+func FindGroups(all []Group, v *Viewer, q GroupFilter) (*Page[*Group], error) {
 	var found []*Group
 	total := 0
 	for i := range all {
@@ -284,17 +293,17 @@ func FindGroups(all []Group, v *Viewer, q url.Values) (*Page[*Group], error) {
 			continue
 		}
 		total++
-		if differs(q, "protocol", string(g.Protocol)) || q.Get("state") != "" && !strings.EqualFold(q.Get("state"), g.State) ||
-			differs(q, "type", g.Type) || q.Get("topic") != "" && !slices.Contains(g.Topics, q.Get("topic")) ||
-			!strings.Contains(strings.ToLower(g.Name), strings.ToLower(q.Get("name"))) {
+		if differs(q.Protocol, string(g.Protocol)) || q.State != "" && !strings.EqualFold(q.State, g.State) ||
+			differs(q.Type, g.Type) || q.Topic != "" && !slices.Contains(g.Topics, q.Topic) ||
+			!strings.Contains(strings.ToLower(g.Name), strings.ToLower(q.Name)) {
 			continue
 		}
 		short := g.For(v)
 		short.Members, short.Partitions = nil, nil
 		found = append(found, short)
 	}
-	if err := sortBy(found, q.Get("sort"), groupTexts, groupNumbers); err != nil {
+	if err := sortBy(found, q.Sort, groupTexts, groupNumbers); err != nil {
 		return nil, err
 	}
-	return Cut(q, found, total)
+	return Cut(q.Paging, found, total), nil
 }

@@ -1,18 +1,13 @@
 package monitor
 
 import (
-	"net/url"
-	"strconv"
+	"cmp"
 
 	"trine/internal/core"
-	"trine/internal/service/httpjson"
 )
 
-// The sizes of pages.
-const (
-	pageSize    = 100
-	pageSizeMax = 500
-)
+// pageSize is the default length of a page.
+const pageSize = 100
 
 // Page is a part of a list, as it is answered.
 type Page[T any] struct {
@@ -26,26 +21,18 @@ type Page[T any] struct {
 	Missing []core.NodeID `json:"missing,omitempty"` // nodes that did not answer: the list may be incomplete
 }
 
-// Cut gives the page of a filtered and sorted list that a request asks for by page and page_size.
-func Cut[T any](q url.Values, list []T, total int) (*Page[T], error) {
-	p := &Page[T]{Page: 1, Size: pageSize, Total: total, Filtered: len(list), Items: []T{}}
-	for _, one := range []struct {
-		name string
-		to   *int
-		most int
-	}{{"page", &p.Page, 1 << 30}, {"page_size", &p.Size, pageSizeMax}} {
-		if !q.Has(one.name) {
-			continue
-		}
-		n, err := strconv.Atoi(q.Get(one.name))
-		if err != nil || n < 1 || n > one.most {
-			return nil, httpjson.InvalidParameter(one.name, q.Get(one.name), "is not an integer between 1 and "+strconv.Itoa(one.most))
-		}
-		*one.to = n
-	}
+// Paging selects a page of a list. The zero value selects the first 100 items.
+type Paging struct {
+	Page     int `query:"page" minimum:"1" maximum:"1073741824" doc:"the page, starting at 1"`
+	PageSize int `query:"page_size" minimum:"1" maximum:"500" doc:"items per page (default 100)"`
+}
+
+// Cut returns one page of a filtered and sorted list. total is the length of the list before it was filtered.
+func Cut[T any](q Paging, list []T, total int) *Page[T] {
+	p := &Page[T]{Page: cmp.Or(q.Page, 1), Size: cmp.Or(q.PageSize, pageSize), Total: total, Filtered: len(list), Items: []T{}}
 	p.Pages = (len(list) + p.Size - 1) / p.Size
 	if from := (p.Page - 1) * p.Size; from < len(list) { // else what was there is gone
 		p.Items = list[from:min(from+p.Size, len(list))]
 	}
-	return p, nil
+	return p
 }

@@ -2,8 +2,8 @@ package monitor
 
 import (
 	"cmp"
+	"maps"
 	"math"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -46,15 +46,25 @@ func number[N int | int64 | float64](n *N) (float64, bool) {
 	return float64(*n), true
 }
 
-// Find gives the page of objects that a request asks for by protocol, vhost, kind, state, name, internal
-// and sort, of those that the viewer may see. In name, state:down, consumers:0 and ready>1000 compare fields;
-// every other word has to be in the name.
-func Find(all []*Object, v *Viewer, q url.Values) (*Page[*Object], error) {
+// ObjectFilter selects and sorts queues and topics.
+type ObjectFilter struct {
+	Protocol string `query:"protocol" enum:"amqp,kafka,rocketmq"`
+	VHost    string `query:"vhost"`
+	Kind     string `query:"kind" enum:"queue,stream,topic"`
+	State    string `query:"state" enum:"ok,single,at_risk,unknown,down"`
+	Name     string `query:"name" empty:"ok" doc:"words that the name contains, and comparisons such as ready>1000, consumers:0 or state:down"`
+	Internal bool   `query:"internal" doc:"include internal topics"`
+	Sort     string `query:"sort" doc:"a field, with the prefix - for descending order"`
+	Paging
+}
+
+// Find returns a page of the matching objects that the viewer may see.
+func Find(all []*Object, v *Viewer, q ObjectFilter) (*Page[*Object], error) {
 	fits := filters(q)
 	var found []*Object
 	total := 0
 	for _, o := range all {
-		if o.Internal && q.Get("internal") == "" || !v.Sees(o.Protocol, o.VHost, o.Name) {
+		if o.Internal && !q.Internal || !v.Sees(o.Protocol, o.VHost, o.Name) {
 			continue
 		}
 		total++
@@ -62,20 +72,20 @@ func Find(all []*Object, v *Viewer, q url.Values) (*Page[*Object], error) {
 			found = append(found, o)
 		}
 	}
-	if err := sortBy(found, q.Get("sort"), textsOf, fieldsOf); err != nil {
+	if err := sortBy(found, q.Sort, textsOf, fieldsOf); err != nil {
 		return nil, err
 	}
-	return Cut(q, found, total)
+	return Cut(q.Paging, found, total), nil
 }
 
 // filters gives what an object has to fit.
-func filters(q url.Values) (all []func(*Object) bool) {
-	for _, field := range []string{"protocol", "vhost", "kind", "state"} {
-		if want := q.Get(field); want != "" {
+func filters(q ObjectFilter) (all []func(*Object) bool) {
+	for field, want := range map[string]string{"protocol": q.Protocol, "vhost": q.VHost, "kind": q.Kind, "state": q.State} {
+		if want != "" {
 			all = append(all, func(o *Object) bool { return textsOf[field](o) == want })
 		}
 	}
-	for word := range strings.FieldsSeq(q.Get("name")) {
+	for word := range strings.FieldsSeq(q.Name) {
 		all = append(all, filter(word))
 	}
 	return all
@@ -129,7 +139,8 @@ func sortBy[T any](os []*T, by string, texts map[string]func(*T) string, numbers
 	}
 	of := numbers[field]
 	if of == nil {
-		return &core.Error{Op: "sort by", Name: by, Kind: core.Invalid, Detail: "unknown sort field"}
+		return &core.Error{Op: "sort by", Name: by, Kind: core.Invalid, Detail: "unknown sort field (use " +
+			strings.Join(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(texts)), maps.Keys(numbers)))), ", ") + ")"}
 	}
 	type keyed struct {
 		o   *T

@@ -3,7 +3,6 @@ package monitor
 import (
 	"context"
 	"fmt"
-	"net/url"
 	"testing"
 
 	"trine/internal/core"
@@ -79,7 +78,7 @@ func BenchmarkObjects(b *testing.B) {
 		page := func() error {
 			all, err := s.Objects(b.Context())
 			if err == nil {
-				_, err = Find(all, v, url.Values{"sort": {"-waiting"}})
+				_, err = Find(all, v, ObjectFilter{Sort: "-waiting"})
 			}
 			return err
 		}
@@ -99,20 +98,20 @@ func TestObjectsAreFilteredAndSortedByTheirNumbers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, test := range []struct {
-		query url.Values
+		query ObjectFilter
 		found int
 		first string
 	}{
-		{url.Values{"sort": {"-waiting"}}, 200, "q00096"},
-		{url.Values{"sort": {"waiting"}}, 200, "q00000"},
-		{url.Values{"sort": {"-stored"}}, 200, "q00000"}, // which queues do not say
-		{url.Values{"sort": {"-name"}, "name": {"Q001"}}, 100, "q00199"},
-		{url.Values{"name": {"waiting>94"}}, 4, "q00095"},
-		{url.Values{"name": {"waiting:0 Q0019"}}, 1, "q00194"},
-		{url.Values{"name": {"state:single waiting<=1"}}, 6, "q00000"},
-		{url.Values{"name": {"state:down"}}, 0, ""},
-		{url.Values{"name": {"colour:red"}}, 0, ""}, // is text
-		{url.Values{"name": {"stored:0"}}, 0, ""},
+		{ObjectFilter{Sort: "-waiting"}, 200, "q00096"},
+		{ObjectFilter{Sort: "waiting"}, 200, "q00000"},
+		{ObjectFilter{Sort: "-stored"}, 200, "q00000"}, // which queues do not say
+		{ObjectFilter{Sort: "-name", Name: "Q001"}, 100, "q00199"},
+		{ObjectFilter{Name: "waiting>94"}, 4, "q00095"},
+		{ObjectFilter{Name: "waiting:0 Q0019"}, 1, "q00194"},
+		{ObjectFilter{Name: "state:single waiting<=1"}, 6, "q00000"},
+		{ObjectFilter{Name: "state:down"}, 0, ""},
+		{ObjectFilter{Name: "colour:red"}, 0, ""}, // is text
+		{ObjectFilter{Name: "stored:0"}, 0, ""},
 	} {
 		p, err := Find(all, v, test.query)
 		first := ""

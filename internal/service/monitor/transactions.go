@@ -107,10 +107,19 @@ type TransactionPage struct {
 	Incomplete bool `json:"incomplete,omitempty"` // some transactions may be missing
 }
 
-// Transactions returns the transactions that the viewer may see, filtered by the parameters protocol, state, name
-// (part of the ID) and id (the exact ID). The parameter fresh bypasses the cached list.
-func (s *Survey) Transactions(ctx context.Context, v *Viewer, q url.Values) (*TransactionPage, error) {
-	if q.Has("fresh") {
+// TransactionFilter selects open transactions.
+type TransactionFilter struct {
+	Protocol string `query:"protocol" enum:"kafka,rocketmq"`
+	State    string `query:"state"`
+	ID       string `query:"id"`
+	Name     string `query:"name" empty:"ok" doc:"a part of the ID"`
+	Fresh    bool   `query:"fresh" doc:"bypass a cache, whose list can be 5 seconds old"`
+	Paging
+}
+
+// Transactions returns a page of the matching transactions that the viewer may see.
+func (s *Survey) Transactions(ctx context.Context, v *Viewer, q TransactionFilter) (*TransactionPage, error) {
+	if q.Fresh {
 		s.transactions.Forget()
 	}
 	l, _, err := s.transactions.Get(ctx)
@@ -125,8 +134,8 @@ func (s *Survey) Transactions(ctx context.Context, v *Viewer, q url.Values) (*Tr
 			continue
 		}
 		total++
-		if differs(q, "protocol", string(t.Protocol)) || differs(q, "state", t.State) || differs(q, "id", t.ID) ||
-			!strings.Contains(strings.ToLower(t.ID), strings.ToLower(q.Get("name"))) {
+		if differs(q.Protocol, string(t.Protocol)) || differs(q.State, t.State) || differs(q.ID, t.ID) ||
+			!strings.Contains(strings.ToLower(t.ID), strings.ToLower(q.Name)) {
 			continue
 		}
 		t.Partitions = slices.DeleteFunc(append([]TransactionPartition{}, t.Partitions...), func(p TransactionPartition) bool {
@@ -138,10 +147,7 @@ func (s *Survey) Transactions(ctx context.Context, v *Viewer, q url.Values) (*Tr
 		t.MayAbort = t.Abortable() == nil && v.rules.Decide(v.Principal, t.AbortNeed()).Allowed
 		found = append(found, t)
 	}
-	page, err := Cut(q, found, total)
-	if err != nil {
-		return nil, err
-	}
+	page := Cut(q.Paging, found, total)
 	page.Missing = l.Silent
 	return &TransactionPage{page, l.incomplete}, nil
 }
@@ -155,7 +161,8 @@ func (s *Survey) OpenTransactions(ctx context.Context, p sharing.Protocol) ([]Tr
 	return slices.DeleteFunc(slices.Clone(l.Items), func(t Transaction) bool { return t.Protocol != p }), nil
 }
 
-func differs(q url.Values, name, value string) bool { return q.Get(name) != "" && q.Get(name) != value }
+// differs reports whether a filter is set, and excludes the value.
+func differs[T comparable](filter, value T) bool { return filter != *new(T) && filter != value }
 
 // blockedGroups returns the groups that each Kafka transaction blocks, by its ID.
 func (s *Survey) blockedGroups(ctx context.Context, v *Viewer) map[string][]GroupRef {

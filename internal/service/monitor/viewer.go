@@ -21,10 +21,16 @@ type Viewer struct {
 	hosts map[string]bool // that were asked for
 }
 
-// NewViewer refuses users without a tag.
-func NewViewer(g *auth.Gate, who auth.Principal) (*Viewer, error) {
+// ViewerOf returns the viewer for a user whose tags the caller has checked.
+func ViewerOf(g *auth.Gate, who auth.Principal) *Viewer {
 	v := &Viewer{Principal: who, rules: g.Snapshot(), hosts: map[string]bool{}}
 	v.account, _ = v.rules.AccountOf(who)
+	return v
+}
+
+// NewViewer refuses users without a tag.
+func NewViewer(g *auth.Gate, who auth.Principal) (*Viewer, error) {
+	v := ViewerOf(g, who)
 	if !v.tagged(auth.AdministratorTag, auth.MonitoringTag, auth.PolicymakerTag, auth.ManagementTag) {
 		return nil, v.MissingTag(auth.ManagementTag)
 	}

@@ -51,7 +51,14 @@ function sentence(answer, said) {
   return String(reason || `The server returned ${answer.status} ${answer.statusText}`.trim());
 }
 
-export const get = (path, signal) => call('GET', path, undefined, signal);
+/** Returns a path without its empty parameters, which stand for filters that are not set. */
+function withoutEmpty(path) {
+  const [base, query = ''] = path.split('?');
+  const kept = query.split('&').filter(parameter => parameter && !parameter.endsWith('='));
+  return kept.length ? `${base}?${kept.join('&')}` : base;
+}
+
+export const get = (path, signal) => call('GET', withoutEmpty(path), undefined, signal);
 export const post = (path, body, signal) => call('POST', path, body, signal);
 export const put = (path, body) => call('PUT', path, body);
 export const patch = (path, body) => call('PATCH', path, body);

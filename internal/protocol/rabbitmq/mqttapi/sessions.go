@@ -3,6 +3,7 @@ package mqttapi
 import (
 	"cmp"
 	"context"
+	"net/url"
 	"strings"
 
 	"trine/internal/core"
@@ -85,11 +86,13 @@ func (s *server) listSessions(r *httpjson.Request) (any, error) {
 	if q.Get("all") != "" { // each page would read all sessions again
 		return monitor.Page[Session]{Items: found, Page: 1, Size: len(found), Pages: 1, Total: len(all), Filtered: len(found)}, nil
 	}
-	page, err := monitor.Cut(q, found, len(all))
-	if err == nil {
-		s.addBacklogs(r.Context(), page.Items)
+	var paging monitor.Paging
+	if err := httpjson.DecodeQuery(url.Values{"page": q["page"], "page_size": q["page_size"]}.Encode(), &paging); err != nil {
+		return nil, err
 	}
-	return page, err
+	page := monitor.Cut(paging, found, len(all))
+	s.addBacklogs(r.Context(), page.Items)
+	return page, nil
 }
 
 // addBacklogs sets the number of ready messages of the sessions for which it is known.
