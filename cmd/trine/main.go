@@ -45,6 +45,9 @@ func run(args []string) int {
 	if err := errors.Join(knownElsewhere(root, args), unknownCommand(root, args)); err != nil {
 		return exitStatus(root, err)
 	}
+	if cmd, err := checkEmptyValues(root, args); err != nil {
+		return exitStatus(cmd, err)
+	}
 	root.SetArgs(args)
 	return exitStatus(root.ExecuteC())
 }

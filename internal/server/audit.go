@@ -38,10 +38,10 @@ func (a *auditConfig) flags(f *pflag.FlagSet) {
 
 // limits returns the options of a store without its destinations.
 func (a *auditConfig) limits() (o auditlog.Options, err error) {
-	if o.FileBytes, err = parseSize(a.FileMax); err != nil || o.FileBytes < auditlog.MinFileBytes {
+	if o.FileBytes, err = term.ParseSize(a.FileMax); err != nil || o.FileBytes < auditlog.MinFileBytes {
 		return o, fmt.Errorf("invalid --audit-file-max %q: use a size of at least %dMiB", a.FileMax, auditlog.MinFileBytes>>20)
 	}
-	if o.StreamBytes, err = parseSize(a.StreamMax); err != nil || o.StreamBytes < auditlog.MinStreamBytes {
+	if o.StreamBytes, err = term.ParseSize(a.StreamMax); err != nil || o.StreamBytes < auditlog.MinStreamBytes {
 		return o, fmt.Errorf("invalid --audit-stream-max %q: use a size of at least %dMiB", a.StreamMax, auditlog.MinStreamBytes>>20)
 	}
 	if o.Retention, err = term.ParseDuration(a.Retention); err != nil || o.Retention < time.Hour {

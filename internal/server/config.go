@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/node"
 	"trine/internal/protocol"
@@ -378,7 +379,7 @@ func (c *config) check() error {
 	if err := c.OAuth.Check(); err != nil {
 		return err
 	}
-	if _, err := c.Outbound.Policy(parseSize); err != nil {
+	if _, err := c.Outbound.Policy(term.ParseSize); err != nil {
 		return err
 	}
 	if _, err := c.Tier.options(); err != nil {

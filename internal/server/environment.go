@@ -68,6 +68,11 @@ func (s *source) flags(cmd *cobra.Command) {
 	s.config.flags(s.given)
 	s.given.StringVar(&s.file, "config", os.Getenv(configVariable), "configuration file (TOML); environment variables and flags "+
 		"override it (default: $"+configVariable+")")
+	s.given.VisitAll(func(f *pflag.Flag) { // an empty flag overrides a variable or the file
+		if _, isList := f.Value.(pflag.SliceValue); f.DefValue == "" || isList || f.Name == "oauth-scope-prefix" {
+			term.AllowEmpty(s.given, f.Name)
+		}
+	})
 }
 
 // read reads the file, where there is one.

@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/backup"
+	"trine/internal/cli/term"
 	"trine/internal/front"
 	"trine/internal/front/socket"
 	"trine/internal/protocol"
@@ -52,7 +53,7 @@ func (c *config) addresses() map[string]string {
 // serveProtocols opens all clients' listeners that are wanted.
 func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config) error {
 	c, seam := &s.config, s.seam
-	policy, err := c.Outbound.Policy(parseSize)
+	policy, err := c.Outbound.Policy(term.ParseSize)
 	if err != nil {
 		return err
 	}

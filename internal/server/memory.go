@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/core/shard"
 	"trine/internal/front/socket"
@@ -35,11 +36,6 @@ func (c *config) memoryFlag(f *pflag.FlagSet) {
 		"or a percentage of the host's or container's memory")
 }
 
-// units are those of RabbitMQ's configuration: GB is a power of ten, G and GiB are powers of two.
-var units = map[string]float64{"": 1, "b": 1, "kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
-	"k": 1 << 10, "m": 1 << 20, "g": 1 << 30, "t": 1 << 40,
-	"kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40}
-
 // memoryMax gives how many bytes of memory the process may use; 0: the machine does not say how
 // much it has.
 func (c *config) memoryMax() (int64, error) { return c.memoryMaxOf(machineMemory()) }
@@ -56,7 +52,7 @@ func (c *config) memoryMaxOf(machine int64) (int64, error) {
 		}
 		return int64(float64(machine) * n / 100), nil
 	}
-	size, err := parseSize(s)
+	size, err := term.ParseSize(s)
 	if err != nil {
 		return 0, fmt.Errorf("invalid --memory-max %q (use a size in B, kB, MB, GB, TB, KiB, MiB, GiB or TiB, "+
 			"or a percentage such as 60%%)", c.MemoryMax)
@@ -69,17 +65,6 @@ func (c *config) memoryMaxOf(machine int64) (int64, error) {
 			memoryLeast>>20)
 	}
 	return size, nil
-}
-
-// parseSize returns the bytes in a size such as 2GB.
-func parseSize(s string) (int64, error) {
-	digits := strings.TrimRight(s, "kKmMgGtTiIbB ")
-	n, err := strconv.ParseFloat(digits, 64)
-	size, known := units[strings.ToLower(strings.TrimSpace(s[len(digits):]))]
-	if err != nil || !known || math.IsNaN(n) || n < 0 || n*size > 1<<62 {
-		return 0, fmt.Errorf("invalid size %q", s)
-	}
-	return int64(n * size), nil
 }
 
 // limits are what a node makes of the memory that it may use.

@@ -91,7 +91,7 @@ func (t *tierConfig) options() (opt tier.Options, err error) {
 		return opt, fmt.Errorf("invalid --tier-upload-interval %q (use a positive duration such as 10m or 1h)", t.UploadInterval)
 	}
 	if t.UploadRate != "" {
-		if opt.UploadRate, err = parseSize(t.UploadRate); err != nil || opt.UploadRate < tierRateMin {
+		if opt.UploadRate, err = term.ParseSize(t.UploadRate); err != nil || opt.UploadRate < tierRateMin {
 			return opt, fmt.Errorf("invalid --tier-upload-rate %q (use a size of at least 1MB, such as 50MB)", t.UploadRate)
 		}
 	}

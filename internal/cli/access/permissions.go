@@ -132,6 +132,7 @@ func (c *commands) grant() *cobra.Command {
 	cmd.Flags().StringVar(&p.Configure, "configure", matchNothing, "regular expression for resources that the user may create and delete")
 	cmd.Flags().StringVar(&p.Write, "write", matchNothing, "regular expression for resources that the user may publish to")
 	cmd.Flags().StringVar(&p.Read, "read", matchNothing, "regular expression for resources that the user may consume from")
+	term.AllowEmpty(cmd.Flags(), "configure", "write", "read")
 	cmd.Flags().BoolVar(&add, "add", false, "extend the existing permissions instead of replacing them")
 	resourceFlags(cmd, rules, patternHelp)
 	return cmd

@@ -81,6 +81,7 @@ func (c *commands) createHost() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&kind, "queue-type", "", "default queue type: classic, quorum or stream")
 	cmd.Flags().StringVar(&description, "description", "", "description of the virtual host")
+	term.AllowEmpty(cmd.Flags(), "description")
 	return cmd
 }
 

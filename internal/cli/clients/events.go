@@ -112,16 +112,11 @@ func (c *command) parseSince(text string) (err error) {
 
 // parseAgeOrTime parses the value of a flag such as --since. It returns the zero time for no value or an age of 0.
 func parseAgeOrTime(flag, text string) (at time.Time, err error) {
-	age, err := term.ParseDuration(cmp.Or(text, "0"))
-	switch {
-	case err != nil:
-		if at, err = term.ParseTime(text); err != nil {
-			return at, fmt.Errorf("invalid --%s %q (expected an age such as 10m or 2d, or a time such as '2026-12-24 08:00')", flag, text)
-		}
-	case age < 0:
-		return at, fmt.Errorf("invalid --%s %v: must not be negative", flag, age)
-	case age > 0:
-		at = time.Now().Add(-age)
+	if age, err := term.ParseDuration(cmp.Or(text, "0")); err == nil && age == 0 {
+		return at, nil
+	}
+	if at, err = term.ParseTime(text); err != nil {
+		return at, fmt.Errorf("invalid --%s %q (%w)", flag, text, err)
 	}
 	return at, nil
 }

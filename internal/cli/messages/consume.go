@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"os/signal"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -76,6 +75,7 @@ func Consume() *cobra.Command {
 	f.StringVar(&c.until, "until", "", "time or age before which to stop")
 	f.StringVarP(&c.seek.Group, "group", "g", "", "consumer group whose offsets are resumed and committed; it must have no active members")
 	f.StringVar(&c.isolation, "isolation", "read_committed", "read_committed, or read_uncommitted to include open and aborted Kafka transactions")
+	term.AllowEmpty(f, "delimiter")
 	c.session.flags(cmd)
 	return cmd
 }
@@ -215,33 +215,22 @@ func parseRange(text string) (from bulk.Position, until *bulk.Position, err erro
 }
 
 func parsePosition(text string) (bulk.Position, bool) {
-	switch text {
-	case "start", "beginning", "earliest", "first":
-		return bulk.Position{}, true
-	case "end", "latest":
-		text = "-0"
-	}
 	digits, relative := strings.CutPrefix(text, "-")
-	n, err := strconv.ParseUint(digits, 10, 62)
-	offset := core.Offset(n)
-	if relative {
-		return bulk.Position{FromEnd: &offset}, err == nil
+	p, ok := term.ParseOffset(digits)
+	switch {
+	case relative || p.Kind == term.Last:
+		return bulk.Position{FromEnd: &p.Offset}, ok && relative == (p.Kind == term.AtOffset)
+	case p.Kind == term.First:
+		return bulk.Position{}, true
 	}
-	return bulk.Position{Offset: &offset}, err == nil
+	return bulk.Position{Offset: &p.Offset}, ok
 }
 
 // parseTime parses a time, an age, or milliseconds since 1970 as --format json prints them.
 func parseTime(flag, text string) (bulk.Position, error) {
-	const minMillis = 1_000_000_000_000 // smaller numbers are probably seconds
 	at, err := term.ParseTime(text)
-	if age, ageErr := term.ParseDuration(text); ageErr == nil && age >= 0 {
-		at, err = time.Now().Add(-age), nil
-	} else if ms, msErr := strconv.ParseInt(text, 10, 64); msErr == nil && ms >= minMillis {
-		at, err = time.UnixMilli(ms), nil
-	}
 	if err != nil {
-		return bulk.Position{}, fmt.Errorf("invalid --%s %q (expected a time such as 2026-12-24T08:00:00Z or '2026-12-24 08:00', "+
-			"an age such as 15m or 2d, or milliseconds since 1970)", flag, text)
+		return bulk.Position{}, fmt.Errorf("invalid --%s %q (%w)", flag, text, err)
 	}
 	stamp := core.Stamp(max(at.UnixMilli(), 0))
 	return bulk.Position{Time: &stamp}, nil

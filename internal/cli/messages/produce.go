@@ -60,6 +60,7 @@ func Produce() *cobra.Command {
 	f.StringArrayVar(&c.properties, "property", nil, "AMQP or RocketMQ message property as NAME=VALUE, such as content_type=text/plain (repeatable)")
 	f.StringVar(&c.exchange, "exchange", "", "AMQP exchange to publish to, instead of a queue")
 	f.StringVar(&c.routingKey, "routing-key", "", "routing key for --exchange (default: the message key)")
+	term.AllowEmpty(f, "key", "routing-key")
 	f.StringVar(&c.tag, "tag", "", "RocketMQ message tag")
 	f.StringVar(&c.messageGroup, "message-group", "", "RocketMQ message group, required for FIFO topics")
 	term.DurationVar(f, &c.delay, "delay", 0, "RocketMQ delivery delay, such as 30s; required for delay topics")

@@ -191,6 +191,7 @@ func (c *commands) bind(on bool) *cobra.Command {
 		args.flag(cmd)
 	}
 	cmd.Flags().StringVarP(&key, "key", "k", "", "routing key")
+	term.AllowEmpty(cmd.Flags(), "key")
 	cmd.Flags().BoolVar(&exchange, "to-exchange", false, "treat the destination as an exchange instead of a queue")
 	return cmd
 }
@@ -240,5 +241,6 @@ func (c *commands) publishTo() *cobra.Command {
 	}
 	p.flags(cmd)
 	cmd.Flags().StringVarP(&p.key, "key", "k", "", "routing key")
+	term.AllowEmpty(cmd.Flags(), "key")
 	return cmd
 }

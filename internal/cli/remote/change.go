@@ -154,8 +154,8 @@ func (ch *Changer) confirm() (bool, error) {
 	switch {
 	case ch.Yes || len(ch.Plan.Changes) == 0:
 	case ch.has(RequiresYes):
-		term.PrintPlan(term.Stderr, &ch.Plan, promptChangesMax)
-		return true, term.RequireYes(ch.cmd.InOrStdin(), term.Stderr)
+		term.PrintPlan(term.Prompt, &ch.Plan, promptChangesMax)
+		return true, term.RequireYes(ch.cmd.InOrStdin(), term.Prompt)
 	case ch.has(Deletes|Destroys) && ch.Plan.Destroys() && term.Asked():
 		var plan strings.Builder
 		term.PrintPlan(&plan, &ch.Plan, promptChangesMax)

@@ -142,7 +142,7 @@ func (c *Client) resolve() error {
 
 // askForPassword completes a --user that has only a name, so that the password does not appear in the process list.
 func (o *options) askForPassword() error {
-	if o.user == "" || strings.Contains(o.user, ":") || !term.CanPrompt() {
+	if o.user == "" || strings.Contains(o.user, ":") || !term.Asked() {
 		return nil
 	}
 	password, err := term.Password(fmt.Sprintf("Password for %s: ", term.Text(o.user)))

@@ -60,6 +60,7 @@ func (c *commands) create() *cobra.Command {
 	}
 	cmd.Flags().StringArrayVar(&settings, "set", nil, "any other shovel setting as NAME=VALUE, where VALUE may be JSON (repeatable)")
 	cmd.Flags().BoolVar(&replace, "replace", false, "replace the shovel if it exists")
+	term.AllowEmpty(cmd.Flags(), "src-exchange-key", "dest-exchange", "dest-exchange-key")
 	return cmd
 }
 

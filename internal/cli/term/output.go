@@ -19,6 +19,20 @@ var (
 	Stderr io.Writer = escaper{os.Stderr}
 )
 
+// Prompt is the output for questions. It is Stderr, unless that is redirected while the user types in a terminal.
+var Prompt io.Writer = escaper{promptWriter{}}
+
+type promptWriter struct{}
+
+func (promptWriter) Write(p []byte) (int, error) {
+	if Asked() && !ShowsProgress() {
+		if n, err := os.Stdin.Write(p); err == nil { // a terminal is usually open for writing too
+			return n, nil
+		}
+	}
+	return os.Stderr.Write(p)
+}
+
 // Printf is fmt.Printf for Stdout.
 func Printf(format string, args ...any) { fmt.Fprintf(Stdout, format, args...) }
 

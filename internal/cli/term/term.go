@@ -120,10 +120,8 @@ func Count[N int | int64](n N, noun string, plural ...string) string {
 	return english.Number(int64(n)) + " " + english.Plural(n, noun, append(plural, noun+"s")[0])
 }
 
-// Asked reports whether somebody sits at the terminal who can answer.
-func Asked() bool {
-	return term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stderr.Fd()))
-}
+// Asked reports whether the standard input is a terminal, so that a user can answer a prompt.
+func Asked() bool { return term.IsTerminal(int(os.Stdin.Fd())) }
 
 // ErrNo is the answer of who does not want what was asked about.
 var ErrNo = errors.New("canceled; no changes were made")
@@ -136,10 +134,10 @@ func Confirm(yes bool, what string) error {
 	if !strings.HasSuffix(what, "\n") {
 		what += " "
 	}
-	fmt.Fprintf(Stderr, "%sContinue? [y/N] ", what)
+	fmt.Fprintf(Prompt, "%sContinue? [y/N] ", what)
 	answer, err := textfile.FirstLine(os.Stdin)
 	if err != nil {
-		fmt.Fprintln(os.Stderr)
+		fmt.Fprintln(Prompt)
 		return ErrNo
 	}
 	switch strings.ToLower(strings.TrimSpace(answer)) {
@@ -147,11 +145,6 @@ func Confirm(yes bool, what string) error {
 		return nil
 	}
 	return ErrNo
-}
-
-// CanPrompt reports whether a user can see a prompt and answer it.
-func CanPrompt() bool {
-	return term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stderr.Fd()))
 }
 
 // Password reads a password from a terminal without showing it, or the first line of what is piped in.
@@ -166,9 +159,9 @@ func Password(prompt string) (string, error) {
 		warnAboutSpaces(line, "standard input")
 		return line, nil
 	}
-	fmt.Fprint(os.Stderr, prompt)
+	fmt.Fprint(Prompt, prompt)
 	b, err := term.ReadPassword(int(os.Stdin.Fd()))
-	fmt.Fprintln(os.Stderr)
+	fmt.Fprintln(Prompt)
 	return string(b), err
 }
 

@@ -22,15 +22,25 @@ func ParseDuration(text string) (time.Duration, error) {
 	return time.ParseDuration(text)
 }
 
-// ParseTime parses an RFC 3339 time. A space can replace the T, and the seconds or the time of day can be omitted.
-// Without a time zone, the time is local.
+// TimeHelp describes the syntax of ParseTime, for the help of a flag.
+const TimeHelp = "a time such as 2026-12-24T08:00:00Z or '2026-12-24 08:00', or an age such as 15m or 2d"
+
+// ParseTime parses an RFC 3339 time, milliseconds since 1970, or an age: both 2h and -2h mean two hours ago.
+// A space can replace the T, and the seconds or the time of day can be omitted. Without a time zone, the time is local.
 func ParseTime(text string) (time.Time, error) {
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
 		if t, err := time.ParseInLocation(layout, strings.Replace(text, " ", "T", 1), time.Local); err == nil {
 			return t, nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("invalid time %q", text)
+	if age, err := ParseDuration(text); err == nil && text[0] != '+' {
+		return time.Now().Add(-age.Abs()), nil
+	}
+	const minMillis = 1_000_000_000_000 // smaller numbers are probably seconds
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= minMillis {
+		return time.UnixMilli(ms), nil
+	}
+	return time.Time{}, fmt.Errorf("expected %s", TimeHelp)
 }
 
 // Duration is the value of a flag that accepts the units of ParseDuration.

@@ -72,6 +72,7 @@ func (c *commands) publish() *cobra.Command {
 		ValidArgsFunction: c.complete(1),
 	}
 	cmd.Flags().StringVarP(&key, "key", "k", "", "message key; messages with the same key go to the same partition")
+	term.AllowEmpty(cmd.Flags(), "key")
 	cmd.Flags().StringArrayVar(&headers, "header", nil, "message header as NAME=VALUE (repeatable)")
 	cmd.Flags().IntVar(&partition, "partition", -1, "target partition; -1 chooses one by key, or at random without a key")
 	return cmd
