@@ -11,6 +11,15 @@ type Operation struct {
 	RepairAfterMs    *int64 // sets the repair delay; 0 turns automatic repair off
 }
 
+// Trial asks whether the cluster metadata would accept a change now. Nothing is proposed.
+type Trial struct {
+	Operation // a Raise, a Drain, or an Elect in a stream without Raft
+
+	Stream string      // the subject of Alter and MoveTo, which can both be set
+	Alter  *Alteration // as in Change
+	MoveTo []NodeID
+}
+
 // Raise asks for a newer version of the cluster.
 type Raise struct {
 	To int

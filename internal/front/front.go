@@ -133,6 +133,8 @@ type Members interface {
 	Remains(stream string, done func(core.Remains, error))
 	// Operate carries out what an operator asked of the cluster.
 	Operate(o core.Operation, done func(error))
+	// Try reports whether the cluster metadata would accept a change now, as far as this node knows it.
+	Try(t core.Trial, done func(error))
 }
 
 // LocalStore is this node's disk. Its methods do not block.

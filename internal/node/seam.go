@@ -244,6 +244,9 @@ func (m Members) Operate(o core.Operation, done func(error)) {
 	m.n.ask(&request.Operate{Args: &o, Done: done})
 }
 
+// Try reports whether the cluster metadata would accept a change now.
+func (m Members) Try(t core.Trial, done func(error)) { m.n.ask(&request.Try{Args: &t, Done: done}) }
+
 // Leaving says what is left on a node.
 func (m Members) Leaving(id core.NodeID, done func(core.Leaving, error)) {
 	m.n.ask(&request.Leaving{Node: id, Done: func(l core.Leaving, err error) {

@@ -107,17 +107,11 @@ func (el elections) applyDecide(r *reader) Result {
 	if r.bad() {
 		return r.invalid()
 	}
-	st, ok := el.names.Get(name)
-	switch {
-	case !ok:
-		return refused(core.NotExist, name, "")
-	case st.Policy.Raft():
-		return refused(core.Invalid, name, "the leader is elected by Raft and cannot be assigned")
-	case !el.standing(d):
-		return refused(core.Unavailable, name, "disk %x is offline", uint64(d))
-	case st.MemberOn(el.disks[d]) < 0:
-		return refused(core.NotExist, name, "no replica on node %d", el.disks[d])
-	case st.Leader != 0 && st.lead == d && !st.protection.conflict:
+	if res := el.checkDecide(name, d); res.Kind != core.OK {
+		return res
+	}
+	st, _ := el.names.Get(name)
+	if st.Leader != 0 && st.lead == d && !st.protection.conflict {
 		return Result{IDs: []core.StreamID{st.ID}}
 	}
 	cause := core.LossForcedElection
@@ -131,4 +125,19 @@ func (el elections) applyDecide(r *reader) Result {
 	}
 	el.crown(st, d, Loss{Cause: cause})
 	return Result{IDs: []core.StreamID{st.ID}}
+}
+
+func (el elections) checkDecide(name string, d core.DiskID) Result {
+	st, ok := el.names.Get(name)
+	switch {
+	case !ok:
+		return refused(core.NotExist, name, "")
+	case st.Policy.Raft():
+		return refused(core.Invalid, name, "the leader is elected by Raft and cannot be assigned")
+	case !el.standing(d):
+		return refused(core.Unavailable, name, "disk %x is offline", uint64(d))
+	case st.MemberOn(el.disks[d]) < 0:
+		return refused(core.NotExist, name, "no replica on node %d", el.disks[d])
+	}
+	return Result{}
 }

@@ -75,17 +75,32 @@ func (mb membership) applyDrain(r *reader) Result {
 	if !r.fields(d.fields) {
 		return r.invalid()
 	}
+	if res := mb.checkDrain(core.Draining(d)); res.Kind != core.OK {
+		return res
+	}
 	n := mb.nodes[d.Node]
-	switch {
-	case n == nil || n.removed:
-		return refused(core.NotExist, "", "node %d is not a member of the cluster", d.Node)
-	case d.Back:
+	if d.Back {
 		if n.draining {
 			n.draining, n.fewer, mb.uneven, mb.returned = false, false, true, nil
 			mb.changedNodes()
 			mb.placement().growStreams()
 			mb.placement().growVotes(growMax)
 		}
+		return Result{}
+	}
+	n.draining, n.fewer = true, d.Fewer
+	mb.moves().dropWaitingMoves(d.Node)
+	mb.changedNodes()
+	mb.placement().growVotes(growMax) // a witness's go to another, if there is one
+	return Result{}
+}
+
+func (mb membership) checkDrain(d core.Draining) Result {
+	n := mb.nodes[d.Node]
+	switch {
+	case n == nil || n.removed:
+		return refused(core.NotExist, "", "node %d is not a member of the cluster", d.Node)
+	case d.Back:
 		return Result{}
 	case !slices.ContainsFunc(mb.nodeIDs, func(id core.NodeID) bool { return id != d.Node && mb.takes(id) }):
 		return refused(core.Unavailable, "", "no other node is available to take over from node %d", d.Node)
@@ -94,10 +109,6 @@ func (mb membership) applyDrain(r *reader) Result {
 		return refused(core.Unavailable, "", "witness %d is required for the majority of %s; "+
 			"first restart or remove the nodes that are down", d.Node, mb.namesOf(needing))
 	}
-	n.draining, n.fewer = true, d.Fewer
-	mb.moves().dropWaitingMoves(d.Node)
-	mb.changedNodes()
-	mb.placement().growVotes(growMax) // a witness's go to another, if there is one
 	return Result{}
 }
 

@@ -156,6 +156,8 @@ func (s *Shard) askedAboutNode(r request.Request) {
 		s.lease.WhenPropagated(later(l, r.Done))
 	case *request.Move:
 		s.commands.Move(r.Name, r.To, later(l, r.Done))
+	case *request.Try:
+		later(l, r.Done)(s.commands.Try(r.Args))
 	case *request.Operate:
 		if r.Args.Raise == nil && s.modes.NeedsForce(r.Args.Elect) {
 			s.modes.Force(r.Args.Elect, later(l, r.Done))

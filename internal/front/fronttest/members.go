@@ -35,3 +35,5 @@ func (m members) Operate(o core.Operation, done func(error)) {
 		b.call(func() { done(err) })
 	})
 }
+
+func (m members) Try(t core.Trial, done func(error)) { m.Operate(t.Operation, done) }

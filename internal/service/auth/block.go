@@ -115,7 +115,7 @@ func (g *Gate) Block(ctx context.Context, name string, by Principal) error {
 		if s := g.Snapshot(); s.Blocked(by.AuditBackend(), by.User) || wasAdministrator && !s.IsAdministrator(by) {
 			return failure("block user", name, core.Denied, fmt.Sprintf("user %q is blocked, or is no longer an administrator", by.User))
 		}
-		if err := g.checkBlock(name, by); err != nil {
+		if err := g.CheckBlock(name, by); err != nil {
 			return err
 		}
 		b, exists := g.Snapshot().blocks[name]
@@ -128,7 +128,8 @@ func (g *Gate) Block(ctx context.Context, name string, by Principal) error {
 	})
 }
 
-func (g *Gate) checkBlock(name string, by Principal) error {
+// CheckBlock returns an error if by cannot block a name.
+func (g *Gate) CheckBlock(name string, by Principal) error {
 	const op = "block user"
 	s := g.Snapshot()
 	_, exists := s.blocks[name]
@@ -153,9 +154,16 @@ func (g *Gate) Unblock(ctx context.Context, name string) error {
 	if err := front.Agreed(ctx, g.cluster); err != nil {
 		return err
 	}
-	s := g.Snapshot()
+	if err := g.Snapshot().CheckUnblock(name); err != nil {
+		return err
+	}
+	return front.AwaitUpdate(ctx, g.cluster, front.Applying(core.Change{Key: blockPrefix + name}))
+}
+
+// CheckUnblock returns an error unless a block has exactly this name.
+func (s *Snapshot) CheckUnblock(name string) error {
 	if _, exists := s.blocks[name]; exists {
-		return front.AwaitUpdate(ctx, g.cluster, front.Applying(core.Change{Key: blockPrefix + name}))
+		return nil
 	}
 	var others []string
 	for _, b := range s.BlockedUsers() {

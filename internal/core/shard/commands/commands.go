@@ -145,20 +145,45 @@ func (x *Executor) propose(op string, command []byte, done func(error)) {
 	x.Proposer.Propose(command, metadata.Outcome(op, done))
 }
 
+const raiseOp = "raise cluster version"
+
 func (x *Executor) raise(r core.Raise, done func(error)) {
-	const op = "raise cluster version"
-	if r.To > x.Supported {
-		done(core.Fail(op, core.Invalid, "this release supports up to version %d, not %d", x.Supported, r.To))
-		return
-	}
 	x.Sync(func(err error) {
-		switch against := x.Meta.Catalog.Against(r); {
-		case err != nil:
+		if err = cmp.Or(err, x.checkRaise(r)); err != nil {
 			done(err)
-		case r.To > x.Meta.Catalog.Version() && len(against) > 0:
-			done(core.Fail(op, core.Unavailable, "not all nodes are ready for cluster version %d: %s", r.To, catalog.Stand(against)))
-		default:
-			x.propose(op, catalog.Raise(r), done)
+			return
 		}
+		x.propose(raiseOp, catalog.Raise(r), done)
 	})
+}
+
+func (x *Executor) checkRaise(r core.Raise) error {
+	if r.To > x.Supported {
+		return core.Fail(raiseOp, core.Invalid, "this release supports up to version %d, not %d", x.Supported, r.To)
+	}
+	if against := x.Meta.Catalog.Against(r); r.To > x.Meta.Catalog.Version() && len(against) > 0 {
+		return core.Fail(raiseOp, core.Unavailable, "not all nodes are ready for cluster version %d: %s", r.To, catalog.Stand(against))
+	}
+	return nil
+}
+
+// Try returns the error with which a change would fail, according to this node's metadata.
+func (x *Executor) Try(t *core.Trial) error {
+	c := x.Meta.Catalog
+	switch {
+	case t.Raise != nil:
+		return x.checkRaise(*t.Raise)
+	case t.Drain != nil:
+		return c.CheckDrain(*t.Drain)
+	case t.Elect != nil:
+		return c.CheckDecide(t.Elect.Stream, x.Meta.DiskOf(t.Elect.Node))
+	}
+	err := c.CheckReplicas(t.Stream, t.Alter, t.MoveTo)
+	if err == nil && t.Alter != nil {
+		err = x.check([]core.Change{{Stream: t.Stream, IfID: c.ByName(t.Stream).ID, Alter: t.Alter}})
+	}
+	if err == nil && t.MoveTo != nil {
+		err = c.StrandsByMove(t.Stream, t.MoveTo, x.Peers.Usable)
+	}
+	return err
 }

@@ -59,6 +59,15 @@ type Operate struct {
 // Scope implements Request.
 func (*Operate) Scope() Scope { return Scope{} }
 
+// Try checks an operator's command without executing it.
+type Try struct {
+	Args *core.Trial
+	Done func(error)
+}
+
+// Scope implements Request.
+func (*Try) Scope() Scope { return Scope{} }
+
 // Sync waits until this node has applied the latest metadata. If For is not 0, it is ordered with the requests for that
 // stream, which need not exist.
 type Sync struct {

@@ -1,6 +1,7 @@
 package sharing
 
 import (
+	"cmp"
 	"slices"
 
 	"trine/internal/core"
@@ -16,58 +17,59 @@ type Wish struct {
 
 // Share lets others use what the owner calls name. All of them do, or none: done is told why.
 func (b *Book) Share(owner Protocol, name string, with []Wish, done func(error)) {
-	refuse := func(kind core.Kind, why string) {
-		done(&core.Error{Op: "share", Name: string(owner) + "/" + name, Kind: kind, Detail: why})
-	}
-	if err := check(owner, name); err != nil {
-		done(err)
-		return
-	}
-	if len(with) == 0 {
-		refuse(core.Invalid, "specify at least one protocol to share with")
-		return
-	}
-	for i := range with {
-		if with[i].Name == "" {
-			with[i].Name = name
-		}
-		if with[i].With == owner {
-			refuse(core.Invalid, "cannot share a topic with its own protocol ("+string(owner)+")")
-			return
-		}
-		if err := check(with[i].With, with[i].Name); err != nil {
-			done(err)
-			return
-		}
-		if interop.Find(with[i].With).Shared == "" {
-			refuse(core.Invalid, string(with[i].With)+" clients cannot use the topics of other protocols")
-			return
-		}
-		if slices.ContainsFunc(with[:i], func(w Wish) bool { return w.With == with[i].With }) {
-			refuse(core.Invalid, string(with[i].With)+" is specified more than once")
-			return
-		}
-	}
 	b.core.Cluster().Sync(func(err error) {
 		if err != nil {
 			done(err)
 			return
 		}
 		front.Update(b.core.Cluster(), func(tx *front.Tx) error {
-			if len(logs(owner, b.core, name)) == 0 {
-				return &core.Error{Op: "share", Name: string(owner) + "/" + name, Kind: core.NotExist, Detail: "no topic or stream queue " +
-					"has this name; classic and quorum queues cannot be shared, because they deliver each message to only one consumer"}
-			}
-			for _, w := range with {
-				changes, err := b.plan(owner, name, w)
-				if err != nil {
-					return err
-				}
-				tx.Apply(changes...)
-			}
-			return nil
+			_, err := b.PlanShare(tx, owner, name, with)
+			return err
 		}, func(_ core.Revision, err error) { done(err) })
 	})
+}
+
+// PlanShare adds the changes of Share to a transaction, and returns the wishes that are not fulfilled yet.
+func (b *Book) PlanShare(tx *front.Tx, owner Protocol, name string, with []Wish) (added []Wish, err error) {
+	refuse := func(kind core.Kind, why string) ([]Wish, error) {
+		return nil, &core.Error{Op: "share", Name: string(owner) + "/" + name, Kind: kind, Detail: why}
+	}
+	if err := check(owner, name); err != nil {
+		return nil, err
+	}
+	if len(with) == 0 {
+		return refuse(core.Invalid, "specify at least one protocol to share with")
+	}
+	for i := range with {
+		with[i].Name = cmp.Or(with[i].Name, name)
+		if with[i].With == owner {
+			return refuse(core.Invalid, "cannot share a topic with its own protocol ("+string(owner)+")")
+		}
+		if err := check(with[i].With, with[i].Name); err != nil {
+			return nil, err
+		}
+		if interop.Find(with[i].With).Shared == "" {
+			return refuse(core.Invalid, string(with[i].With)+" clients cannot use the topics of other protocols")
+		}
+		if slices.ContainsFunc(with[:i], func(w Wish) bool { return w.With == with[i].With }) {
+			return refuse(core.Invalid, string(with[i].With)+" is specified more than once")
+		}
+	}
+	if len(logs(owner, b.core, name)) == 0 {
+		return refuse(core.NotExist, "no topic or stream queue has this name; classic and quorum queues cannot be shared, "+
+			"because they deliver each message to only one consumer")
+	}
+	for _, w := range with {
+		changes, err := b.plan(owner, name, w)
+		if err != nil {
+			return nil, err
+		}
+		if len(changes) > 0 {
+			added = append(added, w)
+		}
+		tx.Apply(changes...)
+	}
+	return added, nil
 }
 
 // plan gives the changes that share with one protocol; none where that is so already.
@@ -109,24 +111,29 @@ func (b *Book) Unshare(owner Protocol, name string, with []Protocol, done func(e
 			done(err)
 			return
 		}
-		var vs []*View
-		var cs []core.Change
-		for _, v := range b.All() {
-			if v.Owner == owner && v.Of == name && (len(with) == 0 || slices.Contains(with, v.With)) {
-				vs, cs = append(vs, v), append(cs, core.Change{Key: v.key(), Expect: core.AnyRevision})
-			}
-		}
-		if len(cs) == 0 {
-			done(&core.Error{Op: "unshare", Name: string(owner) + "/" + name, Kind: core.NotExist,
-				Detail: "the topic is not shared with the specified protocols"})
-			return
-		}
-		b.allEnded(vs, func(err error) {
+		b.PlanUnshare(owner, name, with, func(views []*View, err error) {
 			if err != nil {
 				done(err)
 				return
 			}
-			front.UpdateOnLoop(b.core.Cluster(), front.Applying(cs...), done)
+			var changes []core.Change
+			for _, v := range views {
+				changes = append(changes, core.Change{Key: v.key(), Expect: core.AnyRevision})
+			}
+			front.UpdateOnLoop(b.core.Cluster(), front.Applying(changes...), done)
 		})
 	})
+}
+
+// PlanUnshare finds the views that Unshare would delete, or why it would fail. Call it on the event loop.
+func (b *Book) PlanUnshare(owner Protocol, name string, with []Protocol, done func([]*View, error)) {
+	views := slices.DeleteFunc(slices.Clone(b.All()), func(v *View) bool {
+		return v.Owner != owner || v.Of != name || len(with) > 0 && !slices.Contains(with, v.With)
+	})
+	if len(views) == 0 {
+		done(nil, &core.Error{Op: "unshare", Name: string(owner) + "/" + name, Kind: core.NotExist,
+			Detail: "the topic is not shared with the specified protocols"})
+		return
+	}
+	b.allEnded(views, func(err error) { done(views, err) })
 }
