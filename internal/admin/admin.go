@@ -152,10 +152,8 @@ func New(log *slog.Logger) *Admin {
 	a.routeAccessRules()
 	a.routeBlockedUsers()
 	a.routeAudit()
-	a.mux.HandleFunc("GET /api/trine/v1/group", a.view(a.group))
-	a.mux.HandleFunc("DELETE /api/trine/v1/group", a.view(a.deleteGroup))
-	a.mux.HandleFunc("POST /api/trine/v1/group/offsets", a.view(a.resetGroup))
-	a.mux.HandleFunc("POST "+monitor.ChangePath, a.servePeers(a.changeGroup))
+	a.routeGroups()
+	a.routeMessages()
 	return a
 }
 

@@ -51,6 +51,7 @@ func begun(t *testing.T, b *fronttest.Broker) string {
 		t.Fatal(err)
 	}
 	a := New(slog.New(slog.DiscardHandler))
+	a.ServeBulk("kafka", plainProducer{log: b.Log()})
 	a.Begin(b, g, nil)
 	t.Cleanup(a.End)
 	s := httptest.NewServer(a)

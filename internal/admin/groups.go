@@ -9,54 +9,52 @@ import (
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
 )
 
-// group gives one group with its members and partitions.
-func (a *Admin) group(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	q := r.URL.Query()
-	if !v.SeesGroup(q.Get("name")) {
-		return nil, &core.Error{Op: "find group", Name: q.Get("name"), Kind: core.NotExist}
+func (a *Admin) routeGroups() {
+	a.Route(
+		httpjson.Read(spec("GET group", httpjson.AnyTag, "Describe a consumer group with its members and partitions"), a.group),
+		httpjson.Change(spec("DELETE group", httpjson.AnyTag, "Delete a consumer group that has no members"), a.deleteGroup),
+		httpjson.Change(spec("POST group/offsets", httpjson.AnyTag, "Reset a consumer group's offsets"), a.resetGroup),
+	)
+	a.mux.HandleFunc("POST "+monitor.ChangePath, a.servePeers(a.changeGroup))
+}
+
+type groupQuery struct {
+	Protocol sharing.Protocol `query:"protocol" required:"true" enum:"kafka,rocketmq"`
+	Name     string           `query:"name" required:"true" doc:"the group's name"`
+}
+
+func (a *Admin) group(r *httpjson.Request, q groupQuery) (*monitor.Group, error) {
+	c, v := a.viewer(r)
+	if !v.SeesGroup(q.Name) {
+		return nil, &core.Error{Op: "find group", Name: q.Name, Kind: core.NotExist}
 	}
-	g, err := c.survey.Group(r.Context(), sharing.Protocol(q.Get("protocol")), q.Get("name"))
+	g, err := c.survey.Group(r.Context(), q.Protocol, q.Name)
 	if err != nil {
 		return nil, err
 	}
 	return g.For(v), nil
 }
 
-// resetGroup has a group go on from elsewhere. That needs what a client needs to commit.
-func (a *Admin) resetGroup(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	var ask monitor.Reset
-	if err := c.decodeChange(r, &ask); err != nil {
+// resetGroup requires the permissions that a client needs to commit offsets.
+func (a *Admin) resetGroup(r *httpjson.Request, _ httpjson.None, reset monitor.Reset) (*operation.Op[*monitor.Moved], error) {
+	mayRead := func(t auth.Type, name string) error {
+		return r.Allow(auth.Need{Resource: auth.Resource{Type: t, Name: name}, Op: auth.Read})
+	}
+	if err := mayRead(auth.Group, reset.Name); err != nil {
 		return nil, err
 	}
-	needs := []auth.Need{{Resource: auth.Resource{Type: auth.Group, Name: ask.Name}, Op: auth.Read}}
-	if ask.Topic != "" {
-		needs = append(needs, auth.Need{Resource: auth.Resource{Type: auth.Queue, Name: ask.Topic}, Op: auth.Read})
-	} else if g, err := c.survey.Group(r.Context(), ask.Protocol, ask.Name); err == nil {
-		for _, t := range g.Topics {
-			needs = append(needs, auth.Need{Resource: auth.Resource{Type: auth.Queue, Name: t}, Op: auth.Read})
-		}
-	}
-	if err := c.allows(r, v, needs...); err != nil {
-		return nil, err
-	}
-	return c.survey.Reset(r.Context(), &ask)
+	reset.DryRun = reset.DryRun && !r.Planning.DryRun // the plan must describe the real reset
+	return a.side.Load().survey.PlanReset(r.Context(), &reset, func(topic string) error { return mayRead(auth.Queue, topic) })
 }
 
-func (a *Admin) deleteGroup(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	if err := httpjson.BeginChange(r, c.Cluster()); err != nil {
+func (a *Admin) deleteGroup(r *httpjson.Request, q groupQuery, _ httpjson.None) (*operation.Op[httpjson.None], error) {
+	if err := r.Allow(auth.Need{Resource: auth.Resource{Type: auth.Group, Name: q.Name}, Op: auth.Delete}); err != nil {
 		return nil, err
 	}
-	q := r.URL.Query()
-	name, p := q.Get("name"), sharing.Protocol(q.Get("protocol"))
-	if err := c.allows(r, v, auth.Need{Resource: auth.Resource{Type: auth.Group, Name: name}, Op: auth.Delete}); err != nil {
-		return nil, err
-	}
-	if _, err := c.survey.Group(r.Context(), p, name); err != nil {
-		return nil, err
-	}
-	return done{}, c.survey.Delete(r.Context(), p, name)
+	return a.side.Load().survey.PlanGroupDeletion(r.Context(), q.Protocol, q.Name)
 }
 
 // changeGroup changes a group at the request of another node.

@@ -17,9 +17,8 @@ import (
 // routeObjects adds what is asked of queues and topics.
 func (a *Admin) routeObjects() {
 	for pattern, answer := range map[string]func(*side, *monitor.Viewer, *http.Request) (any, error){
-		"GET messages":  a.messages,
-		"POST messages": a.publish, "POST purge": a.purge, "POST move-messages": a.moveMessages,
-		"POST requeue": a.requeue,
+		"POST move-messages": a.moveMessages,
+		"POST requeue":       a.requeue,
 	} {
 		method, call, _ := strings.Cut(pattern, " ")
 		a.mux.HandleFunc(method+" /api/trine/v1/"+call, a.view(answer))

@@ -2,34 +2,35 @@ package admin
 
 import (
 	"net/http"
-	"strconv"
 
-	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
 )
 
 func (a *Admin) routeTransactions() {
-	a.mux.HandleFunc("DELETE /api/trine/v1/transaction", a.view(a.abortTransaction))
+	a.Route(httpjson.Change(spec("DELETE transaction", httpjson.AnyTag, "Abort an open transaction"), a.abortTransaction))
 	a.mux.HandleFunc("POST "+monitor.AbortPath, a.servePeers(a.abortForNode))
 }
 
-// abortTransaction requires the transaction's start time, so that it never aborts a later one with the same ID.
-func (a *Admin) abortTransaction(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	q := r.URL.Query()
-	started, err := strconv.ParseInt(q.Get("started"), 10, 64)
-	if err != nil || q.Get("protocol") == "" || q.Get("id") == "" {
-		return nil, core.Fail("abort transaction", core.Invalid,
-			"the parameters protocol, id and started are required; take them from GET /api/trine/v1/transactions")
+// transactionQuery includes the start time, so that a request never aborts a later transaction with the same ID.
+type transactionQuery struct {
+	Protocol sharing.Protocol `query:"protocol" required:"true" enum:"kafka,rocketmq"`
+	ID       string           `query:"id" required:"true"`
+	Started  int64            `query:"started" required:"true" doc:"as in the list; status 409 means that the producer has started another transaction"`
+}
+
+func (a *Admin) abortTransaction(r *httpjson.Request, q transactionQuery, _ httpjson.None) (*operation.Op[httpjson.None], error) {
+	c, v := a.viewer(r)
+	t, err := c.survey.FindTransaction(r.Context(), v, q.Protocol, q.ID, q.Started)
+	if err == nil {
+		err = r.Allow(t.AbortNeed())
 	}
-	t, err := c.survey.FindTransaction(r.Context(), v, sharing.Protocol(q.Get("protocol")), q.Get("id"), started)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.allows(r, v, t.AbortNeed()); err != nil {
-		return nil, err
-	}
-	return done{}, c.survey.Abort(r.Context(), t)
+	return c.survey.PlanAbort(t)
 }
 
 // abortForNode aborts a transaction at the request of another node.

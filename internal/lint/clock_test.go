@@ -20,7 +20,6 @@ var systemClockUsers = map[string]string{
 	"service/auth/oauth.New":                    "a default for commands without a node",
 	"protocol/rabbitmq/management.certificates": "crypto/tls uses the system clock",
 	"protocol/rabbitmq/shovel.transform":        "an informational header, as a client would set it",
-	"protocol/rocketmq/interop.write":           "the born timestamp, as a client would set it",
 	"protocol/rocketmq/nameserver.NewHerald":    "identifies the process",
 	"protocol/rocketmq/proxy.timeLeft":          "the deadline of a context",
 }

@@ -41,7 +41,7 @@ func (c *commands) publish() *cobra.Command {
 					return err
 				}
 			}
-			ask := admin.Publish{Named: admin.Named{Protocol: o.Protocol, Name: o.Name}, Headers: map[string]any{},
+			ask := admin.Publish{Ref: monitor.Ref{Protocol: o.Protocol, Name: o.Name}, Headers: map[string]any{},
 				BodyBase64: base64.StdEncoding.EncodeToString(body)}
 			if cmd.Flags().Changed("key") {
 				ask.Key = &key

@@ -192,7 +192,7 @@ func (c *commands) purge() *cobra.Command {
 				return err
 			}
 			ask := map[string]string{"protocol": string(o.Protocol), "name": o.Name}
-			if err := c.Call(http.MethodPost, "purge", about(o), ask, nil); err != nil {
+			if err := c.Call(http.MethodPost, "purge", nil, ask, nil); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Purged topic %q.\n", args[0])

@@ -71,9 +71,6 @@ type Idiom struct {
 	// properties of the protocol, and the others are the sender's own. If this protocol's front end did not write the
 	// header, Plain returns false and leaves r unchanged.
 	Plain func(r *core.Record, header []byte, headers []core.Header) (said int, ok bool)
-	// Write returns a record that an operator publishes as the protocol's clients would have written it; nil:
-	// as it is.
-	Write func(r core.Record) core.Record
 }
 
 // Mode is a replication mode under the name that a protocol's users know.

@@ -80,6 +80,10 @@ const (
 type Results struct {
 	Outcomes []Outcome
 
+	// Partition and Offset locate the first message once it is acknowledged. Offset is nil if the protocol does not report it.
+	Partition int
+	Offset    *core.Offset
+
 	err       error
 	failed    int
 	permanent bool

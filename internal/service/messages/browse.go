@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/base64"
 	"math"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,22 +63,6 @@ type Want struct {
 	From      string // an offset, first, last, a time, or the Next of an answer
 	Max       int
 	Settled   bool // of a queue also what consumers are done with, as long as it is stored
-}
-
-// WantOf reads a request's parameters.
-func WantOf(q url.Values) (w Want, err error) {
-	w = Want{Partition: -1, From: q.Get("from"), Max: 50, Settled: q.Get("settled") == "1"}
-	if q.Has("partition") {
-		if w.Partition, err = strconv.Atoi(q.Get("partition")); err != nil || w.Partition < 0 {
-			return w, httpjson.InvalidParameter("partition", q.Get("partition"), "is not a partition number")
-		}
-	}
-	if q.Has("max") {
-		if w.Max, err = strconv.Atoi(q.Get("max")); err != nil || w.Max < 1 || w.Max > browseMax {
-			return w, httpjson.InvalidParameter("max", q.Get("max"), "is not an integer between 1 and "+strconv.Itoa(browseMax))
-		}
-	}
-	return w, nil
 }
 
 // shelf is one partition, and from where to where it is looked through.

@@ -60,3 +60,7 @@ func (s *shop) object(p sharing.Protocol, vhost, name string) *Object {
 	}
 	return all[i]
 }
+
+type appender func(core.Appended, error)
+
+func (a appender) Appended(_ uint64, at core.Appended, err error) { a(at, err) }

@@ -1,22 +1,22 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
-	"maps"
-	mathrand "math/rand/v2"
-	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"trine/internal/core"
+	"trine/internal/core/forecast"
 	"trine/internal/front"
-	"trine/internal/front/interop"
-	"trine/internal/front/interop/convert"
-	"trine/internal/front/interop/sharing"
 	"trine/internal/front/socket"
 	"trine/internal/service/auth"
-	"trine/internal/service/httpjson"
+	"trine/internal/service/impact"
+	"trine/internal/service/operation"
+	"trine/internal/util/english"
 )
 
 // Queues is what AMQP's front end does with its queues for operators, as the user's own clients would do
@@ -27,7 +27,6 @@ type Queues interface {
 	VHosts() []string
 	// Redelivered gives how many of a queue's messages are delivered again, a second.
 	Redelivered(ctx context.Context, vhost, queue string) float64
-	Publish(ctx context.Context, by User, vhost, queue string, m *Publishing) error
 	// Purge counts what it dropped: messages that no consumer has.
 	Purge(ctx context.Context, by User, vhost, queue string) (int64, error)
 	// Requeue makes a batch of the messages ready that the default delivery limit has set aside, and counts them.
@@ -51,105 +50,86 @@ type Publishing struct {
 	Body       []byte
 }
 
-// Place is where a message stands. A queue does not say its offset.
+// Place is the position of a published message.
 type Place struct {
 	Partition int          `json:"partition"`
-	Offset    *core.Offset `json:"offset,omitempty"`
+	Offset    *core.Offset `json:"offset,omitempty" doc:"omitted for a queue, and for a delayed or prioritized message"`
 }
 
-// Publish appends a message to a topic, where its protocol's clients find it as one of their own.
-func (s *Survey) Publish(ctx context.Context, v *Viewer, o *Object, m *Publishing) (*Place, error) {
-	if err := v.Check(auth.Write, o); err != nil {
+// Purged is the result of a purge.
+type Purged struct {
+	Purged int64 `json:"purged" doc:"the number of deleted messages"`
+}
+
+// PlanPurge plans the deletion of all messages of a topic or stream queue. It fails unless all partitions are available.
+func (s *Survey) PlanPurge(ctx context.Context, v *Viewer, o *Object) (*operation.Op[Purged], error) {
+	if err := cmp.Or(v.Check(auth.Delete, o), o.CheckOwned("purge")); err != nil {
 		return nil, err
 	}
-	parts, at := s.Parts(o), 0
-	switch {
-	case len(parts) == 0:
-		return nil, &core.Error{Op: "publish", Name: o.Name, Kind: core.NotExist}
-	case m.Partition != nil:
-		if at = *m.Partition; at < 0 || at >= len(parts) {
-			return nil, httpjson.InvalidParameter("partition", fmt.Sprint(at), fmt.Sprintf("is out of range (0 to %d)", len(parts)-1))
+	parts, outlook := s.Parts(o), forecast.NewOutlook(s.core.Cluster().Nodes())
+	for i, st := range parts {
+		fail := &core.Error{Op: "purge", Name: o.Name, Kind: core.Invalid}
+		switch k := &st.Keep; {
+		case k.Compact && k.MsMax <= 0 && k.BytesMax <= 0:
+			fail.Detail = "a compacted topic without a retention limit cannot be purged"
+		case st.Role != core.RoleOwn:
+			fail.Kind, fail.Detail = core.NotWritable, "it is read-only because of a link; see trine link status"
+		case outlook.Service(st) != forecast.Serving:
+			fail.Kind, fail.Detail = core.Unavailable, fmt.Sprintf("partition %d is unavailable, so nothing was deleted; see trine status", i)
+		default:
+			continue
 		}
-	case m.Key != nil:
-		at = convert.Partition(m.Key, len(parts))
-	default:
-		at = mathrand.IntN(len(parts))
+		return nil, fail
 	}
-	if parts[at].Keep.Compact && m.Key == nil {
-		return nil, &core.Error{Op: "publish", Name: o.Name, Kind: core.Invalid,
-			Detail: "a message key is required because the topic is compacted"}
+	starts, ends := make([]core.Found, len(parts)), make([]core.Offset, len(parts))
+	var queries errgroup.Group
+	queries.SetLimit(impact.Concurrency)
+	for i, st := range parts {
+		queries.Go(func() (err error) {
+			starts[i], ends[i], err = impact.Bounds(ctx, s.core.Log(), st)
+			return err
+		})
 	}
-	a, err := front.Await(ctx, func(done func(core.Appended, error)) {
-		s.core.Log().Append([]core.Append{{Stream: parts[at].ID, Origin: core.OriginClient, Records: []core.Record{m.record(o.Protocol)}, To: appender(done),
-			WaitMax: appendMax}})
-	})
-	if err != nil {
-		return nil, err
+	if err := queries.Wait(); err != nil {
+		return nil, &core.Error{Op: "purge", Name: o.Name, Kind: core.Unavailable, Err: errors.New(err.Error()),
+			Detail: "a partition did not respond, so nothing was deleted"}
 	}
-	return &Place{at, &a.Base}, nil
+	var stored int64
+	for i, start := range starts {
+		stored += start.Gap.Count(start.Offset, ends[i])
+	}
+	op := new(operation.Op[Purged])
+	op.Add(func(ctx context.Context) error { return s.trim(ctx, o, parts, starts, &op.Result) }, o.PurgeChanges(stored)...)
+	return op, nil
 }
 
-// appendMax is how long a message waits for its topic's leader.
-const appendMax = 5 * core.Second
-
-type appender func(core.Appended, error)
-
-func (a appender) Appended(_ uint64, at core.Appended, err error) { a(at, err) }
-
-// record gives the message as its protocol's clients would have written it.
-func (m *Publishing) record(p sharing.Protocol) core.Record {
-	r := core.Record{Stamp: -1, Key: m.Key, Value: m.Body}
-	for _, name := range slices.Sorted(maps.Keys(m.Headers)) {
-		r.Headers = append(r.Headers, core.Header{Key: name, Value: textOf(m.Headers[name])})
-	}
-	if i := interop.Find(p); i != nil && i.Write != nil {
-		return i.Write(r)
-	}
-	return r
-}
-
-// textOf gives a header's value: what has parts as JSON.
-func textOf(v any) []byte {
-	switch v := v.(type) {
-	case nil:
+// PurgeChanges returns the plan for a purge that deletes the given number of messages.
+func (o *Object) PurgeChanges(messages int64) []operation.Change {
+	if messages == 0 {
 		return nil
-	case string:
-		return []byte(v)
 	}
-	b, err := json.Marshal(v)
-	core.Assert(err == nil, "failed to re-encode JSON value: %v", err)
-	return b
+	c := operation.Change{Action: operation.Run, Kind: o.Kind, VHost: o.VHost, Name: o.Name, Messages: messages}
+	if !o.Protocol.HasVHosts() {
+		c.Protocol = string(o.Protocol)
+	}
+	c.Text = "Purge " + c.Object()
+	return []operation.Change{c}
 }
 
-// Purge deletes all that a topic or a stream queue stores, and counts it.
-func (s *Survey) Purge(ctx context.Context, v *Viewer, o *Object) (int64, error) {
-	if err := v.Check(auth.Delete, o); err != nil {
-		return 0, err
-	}
-	if err := o.CheckOwned("purge"); err != nil {
-		return 0, err
-	}
-	purged := int64(0)
-	for _, st := range s.Parts(o) {
-		if k := &st.Keep; k.Compact && k.MsMax <= 0 && k.BytesMax <= 0 {
-			return 0, &core.Error{Op: "purge", Name: o.Name, Kind: core.Denied,
-				Detail: "a compacted topic without a retention limit cannot be purged"}
-		}
-		before, err := s.Messages.Bounds(ctx, st)
-		if err != nil {
-			return purged, err
-		}
-		first, err := s.findStart(ctx, st.ID)
-		if err != nil {
-			return purged, err
-		}
+// trim empties one partition after another. starts has their first offsets.
+func (s *Survey) trim(ctx context.Context, o *Object, parts []*core.Stream, starts []core.Found, result *Purged) error {
+	for i, st := range parts {
 		start, err := front.Await(ctx, func(done func(core.Offset, error)) {
 			s.core.Log().Trim(core.Trim{Stream: st.ID, Before: -1}, done)
 		})
 		if err != nil {
-			return purged, err
+			done := o.PurgeChanges(result.Purged)
+			for k := range done {
+				done[k].Text = fmt.Sprintf("Purge %s from the first %d of %d partitions", english.Count(result.Purged, "message"), i, len(parts))
+			}
+			return operation.Partial(done, fmt.Errorf("purge partition %d of %q: %w", i, o.Name, err))
 		}
-		purged += first.Gap.Count(before.Start, start)
+		result.Purged += starts[i].Gap.Count(starts[i].Offset, start)
 	}
-	return purged, nil
+	return nil
 }

@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
+	"strconv"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/service/operation"
 	"trine/internal/util/english"
 )
 
@@ -61,23 +64,24 @@ func (s *Survey) Group(ctx context.Context, p sharing.Protocol, name string) (*G
 	return nil, &core.Error{Op: "find group", Name: name, Kind: core.NotExist}
 }
 
-// Reset says from where a group shall go on.
+// Reset is the request to set a consumer group's offsets.
 type Reset struct {
-	Protocol   sharing.Protocol `json:"protocol"`
-	Name       string           `json:"name"`
-	Topic      string           `json:"topic"` // "": all that it reads
-	To         string           `json:"to"`    // first, last, time or offset
-	Time       int64            `json:"time,omitempty"`
-	Offset     core.Offset      `json:"offset,omitempty"`
-	Partitions []int            `json:"partitions,omitempty"` // none: all
-	DryRun     bool             `json:"dry_run,omitempty"`
+	Protocol   sharing.Protocol `json:"protocol" required:"true" enum:"kafka,rocketmq"`
+	Name       string           `json:"name" required:"true" doc:"the group's name"`
+	Topic      string           `json:"topic,omitempty" doc:"the topic to reset (default: all topics of the group)"`
+	To         string           `json:"to" required:"true" enum:"first,last,time,offset" doc:"time and offset need the field of that name"`
+	Time       int64            `json:"time,omitempty" minimum:"0" doc:"milliseconds since 1970"`
+	Offset     core.Offset      `json:"offset,omitempty" minimum:"0" doc:"the offset in each partition; it is limited to the stored messages"`
+	Partitions []int            `json:"partitions,omitempty" minimum:"0" doc:"the partitions of topic to reset (default: all)"`
+	DryRun     bool             `json:"dry_run,omitempty" doc:"return the usual response, and change nothing"`
 }
 
-// Moved is what a Reset does, or would do.
+// Moved is the result of a Reset.
 type Moved struct {
-	Partitions []Move `json:"partitions"`
-	Applied    bool   `json:"applied"`
-	Refused    string `json:"refused,omitempty"` // why it would be
+	Partitions []Move   `json:"partitions"`
+	Applied    bool     `json:"applied"`
+	Refused    string   `json:"refused,omitempty" doc:"with dry_run, why the reset would fail"`
+	Warnings   []string `json:"warnings,omitempty"`
 }
 
 // Move is what a Reset does to one partition.
@@ -85,28 +89,62 @@ type Move struct {
 	Topic     string       `json:"topic"`
 	Partition int          `json:"partition"`
 	Broker    string       `json:"broker,omitempty"`
-	From      *core.Offset `json:"from,omitempty"` // nil: it has read nothing yet
+	From      *core.Offset `json:"from,omitempty" doc:"the previous offset, if the group has one"`
 	To        core.Offset  `json:"to"`
-	Again     int64        `json:"again,omitempty"`   // messages that come once more
-	Skipped   int64        `json:"skipped,omitempty"` // that it never gets
+	Again     int64        `json:"again,omitempty" doc:"messages that will be delivered again"`
+	Skipped   int64        `json:"skipped,omitempty" doc:"messages that will never be delivered"`
 }
 
-// Reset works out from where a group goes on and, unless that is all that is asked, has it do so.
-func (s *Survey) Reset(ctx context.Context, r *Reset) (*Moved, error) {
-	k, err := s.keeper(r.Protocol)
+// PlanReset plans a reset, and calls authorize for each of its topics. With r.DryRun, the operation has only a result.
+func (s *Survey) PlanReset(ctx context.Context, r *Reset, authorize func(topic string) error) (*operation.Op[*Moved], error) {
+	k, g, err := s.currentGroup(ctx, r.Protocol, r.Name)
 	if err != nil {
 		return nil, err
+	}
+	places, err := r.places(g, k, authorize)
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.moves(ctx, r, places)
+	if err != nil {
+		return nil, err
+	}
+	op := &operation.Op[*Moved]{Result: m}
+	if m.Refused = connected(g); r.DryRun {
+		return op, nil
+	} else if m.Refused != "" {
+		return nil, &core.Error{Op: "reset group", Name: r.Name, Kind: core.Conflict, Detail: m.Refused}
+	}
+	for _, warning := range m.Warnings {
+		op.Warn("%s", warning)
+	}
+	op.Add(func(ctx context.Context) error {
+		defer s.groups.Forget()
+		for first := 0; first < len(places); first += placesOnce {
+			if err := s.change(ctx, k, r.Name, change{at: places[first:min(first+placesOnce, len(places))]}); err != nil {
+				return operation.Partial(r.describe(m.Partitions[:first]), err)
+			}
+		}
+		m.Applied = true
+		return nil
+	}, r.describe(m.Partitions)...)
+	return op, nil
+}
+
+// currentGroup is like Group, but bypasses the cache.
+func (s *Survey) currentGroup(ctx context.Context, p sharing.Protocol, name string) (Keeper, *Group, error) {
+	k, err := s.keeper(p)
+	if err != nil {
+		return nil, nil, err
 	}
 	s.groups.Forget()
-	g, err := s.Group(ctx, r.Protocol, r.Name)
-	if err != nil {
-		return nil, err
-	}
-	places, err := r.places(g, k)
-	if err != nil {
-		return nil, err
-	}
-	m := &Moved{Partitions: []Move{}}
+	g, err := s.Group(ctx, p, name)
+	return k, g, err
+}
+
+// moves finds the new offsets, and stores them in places.
+func (s *Survey) moves(ctx context.Context, r *Reset, places []Progress) (*Moved, error) {
+	m, beyondEnd := &Moved{}, 0
 	for i := range places {
 		p := &places[i]
 		to, start, err := s.target(ctx, r, p.Stream)
@@ -118,71 +156,90 @@ func (s *Survey) Reset(ctx context.Context, r *Reset) (*Moved, error) {
 			forward := start.Gap.Count(max(*p.Offset, start.Offset), to)
 			one.Again, one.Skipped = max(0, -forward), max(0, forward)
 		}
+		if to < r.Offset {
+			beyondEnd++
+		}
 		p.Offset = &to
 		m.Partitions = append(m.Partitions, one)
 	}
-	why := connected(g)
-	if r.DryRun {
-		m.Refused = why
-		return m, nil
+	if beyondEnd > 0 {
+		m.Warnings = append(m.Warnings, fmt.Sprintf("offset %d is beyond the end of %s, so the group skips all messages there",
+			r.Offset, english.Count(beyondEnd, "partition")))
 	}
-	if why != "" {
-		return nil, &core.Error{Op: "reset group", Name: r.Name, Kind: core.Conflict, Detail: why}
-	}
-	defer s.groups.Forget()
-	for part := range slices.Chunk(places, placesOnce) {
-		if err := s.change(ctx, k, r.Name, change{at: part}); err != nil {
-			return nil, err
-		}
-	}
-	m.Applied = true
 	return m, nil
 }
 
-// connected says why a group of Kafka's that has members keeps its offsets: they would go on from where they are.
-func connected(g *Group) string {
-	switch i := interop.Find(g.Protocol); {
-	case i == nil || !i.ResetsIdle || g.MemberCount == 0:
-		return ""
-	case g.MemberCount == 1:
-		return "the group has 1 active member; stop it first"
+// describe returns the plan for some moves, which is empty if they change no offset.
+func (r *Reset) describe(moves []Move) []operation.Change {
+	c := operation.Change{Action: operation.Run, Kind: "group", Protocol: string(r.Protocol), Name: r.Name}
+	var again int64
+	for _, m := range moves {
+		from := ""
+		if m.From != nil {
+			from = fmt.Sprint(*m.From)
+		}
+		c.Set(path.Join(m.Topic, m.Broker, strconv.Itoa(m.Partition)), from, fmt.Sprint(m.To))
+		c.Skipped, again = c.Skipped+m.Skipped, again+m.Again
 	}
-	return fmt.Sprintf("the group has %d active members; stop them first", g.MemberCount)
+	if len(c.Fields) == 0 {
+		return nil
+	}
+	if c.Text = "Reset the offsets of " + c.Object(); again > 0 {
+		c.Text += ", which replays " + english.Count(again, "message")
+	}
+	return []operation.Change{c}
 }
 
-// places gives the partitions that are meant, with how far the group has read them.
-func (r *Reset) places(g *Group, k Keeper) ([]Progress, error) {
-	bad := func(name, detail string) error {
-		return &core.Error{Op: "parse parameter", Name: name, Kind: core.Invalid, Detail: detail}
+// connected returns why a group's offsets cannot be reset, or "". Kafka's consumers would not notice the reset.
+func connected(g *Group) string {
+	if i := interop.Find(g.Protocol); i == nil || !i.ResetsIdle || g.MemberCount == 0 {
+		return ""
+	}
+	return activeMembers(g)
+}
+
+func activeMembers(g *Group) string {
+	return fmt.Sprintf("the group has %s; stop %s first", english.Count(g.MemberCount, "active member"), english.Plural(g.MemberCount, "it", "them"))
+}
+
+// places returns the selected partitions with the group's current offsets.
+func (r *Reset) places(g *Group, k Keeper, authorize func(topic string) error) (all []Progress, _ error) {
+	fail := func(kind core.Kind, format string, args ...any) error {
+		return &core.Error{Op: "reset group", Name: r.Name, Kind: kind, Detail: fmt.Sprintf(format, args...)}
+	}
+	topics := g.Topics
+	switch {
+	case r.Offset != 0 && r.To != "offset", r.Time != 0 && r.To != "time":
+		return nil, fail(core.Invalid, "to is %q, so the request must not have another offset or time", r.To)
+	case r.Topic != "":
+		topics = []string{r.Topic}
+	case len(r.Partitions) > 0:
+		return nil, fail(core.Invalid, "a topic is required when partitions are specified")
+	}
+	for _, topic := range topics {
+		if err := authorize(topic); err != nil {
+			return nil, err
+		}
+		all = append(all, k.Places(topic)...)
 	}
 	switch {
-	case !slices.Contains([]string{"first", "last", "time", "offset"}, r.To):
-		return nil, bad("to", "must be first, last, time or offset")
-	case r.To == "offset" && r.Offset < 0, r.To == "time" && r.Time < 0:
-		return nil, bad(r.To, "must not be negative")
-	case r.Topic == "" && len(r.Partitions) > 0:
-		return nil, bad("topic", "required when partitions are specified")
+	case len(all) == 0 && r.Topic != "":
+		return nil, fail(core.NotExist, "topic %q not found", r.Topic)
+	case len(all) == 0:
+		return nil, fail(core.NotExist, "the group has no offsets; specify a topic")
 	}
-	topics := []string{r.Topic}
-	if r.Topic == "" {
-		topics = g.Topics
-	}
-	var all []Progress
-	for _, t := range topics {
-		for _, p := range k.Places(t) {
-			if len(r.Partitions) > 0 && !slices.Contains(r.Partitions, p.Partition) {
-				continue
-			}
-			for i := range g.Partitions {
-				if has := &g.Partitions[i]; has.Topic == p.Topic && has.Partition == p.Partition && has.Broker == p.Broker {
-					p.Offset = has.Offset
-				}
-			}
-			all = append(all, p)
+	for _, n := range r.Partitions {
+		if !slices.ContainsFunc(all, func(p Progress) bool { return p.Partition == n }) {
+			return nil, fail(core.NotExist, "topic %q has no partition %d", r.Topic, n)
 		}
 	}
-	if len(all) == 0 {
-		return nil, &core.Error{Op: "reset group", Name: r.Topic, Kind: core.NotExist, Detail: "no such topic or partition"}
+	all = slices.DeleteFunc(all, func(p Progress) bool { return len(r.Partitions) > 0 && !slices.Contains(r.Partitions, p.Partition) })
+	for i := range all {
+		for _, has := range g.Partitions {
+			if p := &all[i]; has.Topic == p.Topic && has.Partition == p.Partition && has.Broker == p.Broker {
+				p.Offset = has.Offset
+			}
+		}
 	}
 	return all, nil
 }
@@ -213,14 +270,23 @@ const ChangePath = "/api/trine/v1/group/change"
 // placesOnce is how many partitions one node tells another at once, in a request's path.
 const placesOnce = 1000
 
-// Delete forgets a group.
-func (s *Survey) Delete(ctx context.Context, p sharing.Protocol, name string) error {
-	k, err := s.keeper(p)
+// PlanGroupDeletion plans the deletion of a consumer group that has no members.
+func (s *Survey) PlanGroupDeletion(ctx context.Context, p sharing.Protocol, name string) (*operation.Op[operation.None], error) {
+	k, g, err := s.currentGroup(ctx, p, name)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer s.groups.Forget()
-	return s.change(ctx, k, name, change{})
+	if g.MemberCount > 0 {
+		return nil, &core.Error{Op: "delete group", Name: name, Kind: core.Conflict, Detail: activeMembers(g)}
+	}
+	c := operation.Change{Action: operation.Delete, Kind: "group", Protocol: string(p), Name: name}
+	c.Text = fmt.Sprintf("Delete %s and its offsets in %s", c.Object(), english.Count(len(g.Topics), "topic"))
+	op := new(operation.Op[operation.None])
+	op.Add(func(ctx context.Context) error {
+		defer s.groups.Forget()
+		return s.change(ctx, k, name, change{})
+	}, c)
+	return op, nil
 }
 
 // change is what becomes of a group: it goes on from offsets, or is deleted.

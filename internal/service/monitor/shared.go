@@ -45,5 +45,5 @@ func (o *Object) CheckOwned(op string) error {
 	if o.SharedFrom == "" {
 		return nil
 	}
-	return &core.Error{Op: op, Name: o.Name, Kind: core.Denied, Detail: "it is shared from " + o.SharedFrom + "; use that name instead"}
+	return &core.Error{Op: op, Name: o.Name, Kind: core.Invalid, Detail: "it is shared from " + o.SharedFrom + "; use that name instead"}
 }

@@ -2,14 +2,17 @@ package monitor
 
 import (
 	"context"
+	"fmt"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/auth"
+	"trine/internal/service/operation"
 )
 
 // The states of a Transaction.
@@ -232,11 +235,28 @@ func (s *Survey) FindTransaction(ctx context.Context, v *Viewer, p sharing.Proto
 // AbortPath is where nodes ask each other to abort a transaction.
 const AbortPath = "/api/trine/v1/transaction/abort"
 
-// Abort aborts a transaction through the node that reported it. The caller must have checked Transaction.AbortNeed.
-func (s *Survey) Abort(ctx context.Context, t *Transaction) error {
+// PlanAbort plans to abort a transaction. The caller must have checked Transaction.AbortNeed.
+func (s *Survey) PlanAbort(t *Transaction) (*operation.Op[operation.None], error) {
 	if err := t.Abortable(); err != nil {
-		return err
+		return nil, err
 	}
+	consequence := "Its records will never be delivered to read_committed consumers, and its producer's commit will fail."
+	switch {
+	case t.Producer == nil:
+		consequence = "Its message moves to TRANS_CHECK_MAX_TIME_TOPIC and status checks stop. If its producer commits later, " +
+			"the message is still delivered."
+	case t.State == TransactionHanging:
+		consequence = "Its records will never be delivered to read_committed consumers of this partition."
+	}
+	c := operation.Change{Action: operation.Delete, Kind: "transaction", Protocol: string(t.Protocol), Name: t.ID, Uncounted: t.Producer != nil}
+	c.Text = fmt.Sprintf("Abort %s (%s for %v). %s", c.Object(), t.State, time.Duration(t.AgeMs/1000)*time.Second, consequence)
+	op := new(operation.Op[operation.None])
+	op.Add(func(ctx context.Context) error { return s.abort(ctx, t) }, c)
+	return op, nil
+}
+
+// abort aborts a transaction through the node that reported it.
+func (s *Survey) abort(ctx context.Context, t *Transaction) error {
 	defer s.groups.Forget()
 	defer s.transactions.Forget()
 	q := url.Values{"protocol": {string(t.Protocol)}, "id": {t.ID}, "started": {strconv.FormatInt(t.Started, 10)}, "state": {t.State}}

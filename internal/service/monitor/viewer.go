@@ -91,7 +91,7 @@ func (v *Viewer) Check(op auth.Op, o *Object) error {
 	idiom := interop.Find(o.Protocol)
 	purgesDeadLetters := op == auth.Delete && idiom != nil && idiom.DeadLetters != nil && idiom.DeadLetters(o.Name)
 	if o.Internal && op != auth.Read && !purgesDeadLetters {
-		return &core.Error{Op: string(op), Name: o.Name, Kind: core.Denied, Detail: "internal queues and topics are read-only"}
+		return &core.Error{Op: string(op), Name: o.Name, Kind: core.Invalid, Detail: "internal queues and topics are read-only"}
 	}
 	return v.rules.Check(v.Principal, Needs(op, o.Protocol, o.VHost, o.Name)...)
 }

@@ -176,6 +176,8 @@ func (b Protocol) produceRound(ctx context.Context, by bulk.Caller, topic string
 		if err != nil {
 			results.Fail(sent[p.Partition][0], err)
 			ok = false
+		} else if sent[p.Partition][0] == 0 {
+			results.Partition, results.Offset = int(p.Partition), new(core.Offset(p.BaseOffset))
 		}
 	}
 	// Apply the user's quota.

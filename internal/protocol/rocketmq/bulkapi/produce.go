@@ -26,19 +26,21 @@ type Protocol struct {
 
 // queue is one message queue of a topic, with the requests that remain to be sent to it.
 type queue struct {
-	broker   string
-	id       int
-	writable bool
-	sends    []*send
+	broker    string
+	id        int
+	partition int
+	writable  bool
+	sends     []*send
 }
 
 // send is one request: a batch, or a single message of a type that batches do not support.
 type send struct {
-	queue   *queue
-	batch   bool
-	props   []byte // of a single message
-	body    []byte
-	indexes []int
+	queue    *queue
+	batch    bool
+	deferred bool   // the broker chooses the queue, or stores the message there later
+	props    []byte // of a single message
+	body     []byte
+	indexes  []int
 }
 
 // router assigns messages to the queues of a topic.
@@ -60,7 +62,7 @@ func (p *Protocol) newRouter(t *topology.Topic, target *bulk.Target) (*router, e
 			one := &queue{broker: part.Group, id: q.ID}
 			if s := q.Stream.Load(); s != nil {
 				if i, ok := numbers[s.ID]; ok {
-					r.all[i] = one
+					r.all[i], one.partition = one, i
 				}
 			}
 			if part.Perm&wire.PermWrite == 0 || q.ID >= part.Write {
@@ -170,6 +172,7 @@ func (p *Protocol) buildSends(t *topology.Topic, r *router, messages []bulk.Mess
 		}
 		batchable := (meta.messageType == "NORMAL" || meta.messageType == "FIFO") && t.Name[0] != '%'
 		q.add(i, m.Body, props, batchable, limit)
+		q.sends[len(q.sends)-1].deferred = meta.messageType == "DELAY" || meta.messageType == "PRIORITY"
 	}
 	return queues
 }
@@ -284,6 +287,12 @@ func (s *send) finish(response *wire.Command, results *bulk.Results) bool {
 	switch response.Code {
 	case wire.Success:
 		results.Set(s.indexes, bulk.Acknowledged)
+		if s.indexes[0] == 0 {
+			results.Partition = s.queue.partition
+			if !s.deferred {
+				results.Offset = new(core.Offset(response.Int("queueOffset", 0)))
+			}
+		}
 		return true
 	case wire.MessageIllegal, wire.NoPermission, wire.TopicNotExist, wire.InvalidParameter:
 		results.Set(s.indexes, bulk.NotStored)

@@ -1,15 +1,11 @@
 package interop
 
 import (
-	"crypto/rand"
 	"regexp"
-	"slices"
 	"strings"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/front/interop"
-	"trine/internal/protocol/rocketmq/wire"
 )
 
 // Name identifies the protocol in commands, metrics and stored metadata.
@@ -50,7 +46,6 @@ var RocketMQ = interop.Idiom{
 	Standby: standby,
 	Header:  SentHeader,
 	Plain:   plain,
-	Write:   write,
 	Modes: []interop.Mode{
 		{Mode: "primary", Title: "Master with slaves", Help: "The master acknowledges each message; slaves replicate asynchronously."},
 		{Mode: "pair", Title: "Synchronous slaves", Help: "Slaves store each message before it is acknowledged. There is no automatic failover."},
@@ -67,16 +62,6 @@ func object(s *core.Stream, rest string) interop.Object {
 	}
 	return interop.Object{Kind: "topic", Name: name, Part: part,
 		Internal: own.MatchString(name) || strings.HasPrefix(name, "%")}
-}
-
-// write makes a plain record one that a producer sent: with an id, as its client would have given it.
-func write(r core.Record) core.Record {
-	if !slices.ContainsFunc(r.Headers, func(h core.Header) bool { return h.Key == wire.PropUniqueKey && h.Value != nil }) {
-		r.Headers = append(slices.Clip(r.Headers), core.Header{Key: wire.PropUniqueKey, Value: []byte(strings.ToUpper(rand.Text()))})
-	}
-	sent := Sent{BornMs: time.Now().UnixMilli(), Props: AppendProps(nil, &r)}
-	r.Headers = []core.Header{{Key: SentHeader, Value: sent.Append(nil)}}
-	return r
 }
 
 // notChosen: dead letters are chosen as topics are, and topics of RocketMQ's own tests are not.
