@@ -15,6 +15,7 @@ import (
 	"trine/internal/cli/brokers"
 	"trine/internal/cli/clients"
 	"trine/internal/cli/contexts"
+	"trine/internal/cli/definitions"
 	"trine/internal/cli/federation"
 	"trine/internal/cli/groups"
 	"trine/internal/cli/links"
@@ -86,7 +87,7 @@ func program() *cobra.Command {
 		{"Access control and policies:", []*cobra.Command{access.User(), access.ACL(), access.VHost(), access.Policy(),
 			clients.Audit()}},
 		{"Cluster operations:", []*cobra.Command{server.ServeCommand(version), server.SetupCommand(), server.ConfigCommand(), node, cli.ClusterCommand(),
-			server.SecretCommand(), cli.BackupCommand(), links.Command(), server.DevCommand(), drillCommand()}},
+			server.SecretCommand(), definitions.Command(), cli.BackupCommand(), links.Command(), server.DevCommand(), drillCommand()}},
 	} {
 		root.AddGroup(&cobra.Group{ID: part.title, Title: part.title})
 		for _, cmd := range part.has {

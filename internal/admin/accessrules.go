@@ -1,88 +1,70 @@
 package admin
 
 import (
-	"net/http"
+	"context"
 
 	"trine/internal/admin/acls"
 	"trine/internal/front"
 	"trine/internal/front/audit"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/operation"
 )
 
 // routeAccessRules adds the routes of `trine acl`. They require the same permissions as Kafka's ACL requests.
 func (a *Admin) routeAccessRules() {
-	const path = "/api/trine/v1/acls"
-	a.mux.HandleFunc("GET "+path, a.serve(auth.Describe, readRules(func(g *auth.Gate, s *acls.Selector) (any, error) {
-		return acls.List(g.Snapshot(), s, false)
-	})))
-	a.mux.HandleFunc("GET "+path+"/effective", a.serve(auth.Describe, readRules(func(g *auth.Gate, s *acls.Selector) (any, error) {
-		return acls.List(g.Snapshot(), s, true)
-	})))
-	a.mux.HandleFunc("GET "+path+"/check", a.serve(auth.Describe, readRules(func(g *auth.Gate, s *acls.Selector) (any, error) {
-		result, err := acls.Check(g.Snapshot(), s, g.OAuth() != nil)
-		if err == nil && g.HasBackends() {
-			result.Warnings = append(result.Warnings, "the result does not apply to a user whose permissions come from an "+
-				"authentication backend; check such a user with --login")
+	list := func(inherited bool) func(*httpjson.Request, acls.Selector) (*acls.Rules, error) {
+		return func(r *httpjson.Request, s acls.Selector) (*acls.Rules, error) {
+			return acls.List(a.refreshedGate(r).Snapshot(), &s, inherited)
 		}
-		return result, err
-	})))
-	a.mux.HandleFunc("POST "+path+"/check-login", a.serve(auth.Admin, checkLogin))
-	a.mux.HandleFunc("POST "+path, a.serve(auth.Alter, withBody(createRules)))
-	a.mux.HandleFunc("DELETE "+path, a.serve(auth.Alter, deleteRules))
-}
-
-// readRules returns a handler that updates the rules, and then passes the query string to read.
-func readRules(read func(*auth.Gate, *acls.Selector) (any, error)) func(*side, *http.Request) (any, error) {
-	return func(c *side, r *http.Request) (any, error) {
-		s, err := acls.ParseQuery(r.URL.RawQuery)
-		if err != nil {
-			return nil, err
-		}
-		_ = front.Refresh(r.Context(), c.Cluster()) // without a quorum, this node enforces the rules that it has
-		return read(c.gate, s)
 	}
+	a.Route(
+		httpjson.Read(spec("GET acls", httpjson.Monitoring, "List the access rules that match exactly"), list(false)),
+		httpjson.Read(spec("GET acls/effective", httpjson.Monitoring, "Also list the rules that match by prefix or wildcard"), list(true)),
+		httpjson.Read(spec("GET acls/check", httpjson.Monitoring, "Explain whether a user may perform operations"), a.checkAccess),
+		httpjson.Call(spec("POST acls/check-login", httpjson.Administrator, "Try a login, and then explain the user's access"), a.checkLogin),
+		httpjson.Change(spec("POST acls", httpjson.Administrator, "Add a rule for each combination of the fields, atomically"), a.planRules),
+		httpjson.Change(spec("DELETE acls", httpjson.Administrator, "Delete the rules that match a user, a resource or an ID exactly"),
+			func(r *httpjson.Request, s acls.Selector, _ httpjson.None) (*operation.Op[*acls.Rules], error) {
+				c := a.side.Load()
+				return acls.PlanDelete(c.auditedCluster(r.Context()), c.gate.Snapshot(), &s)
+			}),
+	)
 }
 
-func checkLogin(c *side, r *http.Request) (any, error) {
-	var body acls.LoginCheck
-	if err := decode(r, &body); err != nil {
+// refreshedGate returns the gate with the latest rules. Without a quorum, it has those that this node enforces.
+func (a *Admin) refreshedGate(r *httpjson.Request) *auth.Gate {
+	c := a.side.Load()
+	_ = front.Refresh(r.Context(), c.Cluster())
+	return c.gate
+}
+
+func (a *Admin) checkAccess(r *httpjson.Request, s acls.Selector) (*acls.Checked, error) {
+	g := a.refreshedGate(r)
+	result, err := acls.Check(g.Snapshot(), &s, g.OAuth() != nil)
+	if err == nil && g.HasBackends() {
+		result.Warnings = append(result.Warnings, "the result does not apply to a user whose permissions come from an "+
+			"authentication backend; check such a user with --login")
+	}
+	return result, err
+}
+
+func (a *Admin) checkLogin(r *httpjson.Request, s acls.Selector, body acls.LoginCheck) (*acls.Checked, error) {
+	if err := r.Allow(auth.Need{Resource: auth.Resource{Type: auth.Cluster}, Op: auth.Admin}); err != nil {
 		return nil, err
 	}
-	return readRules(func(g *auth.Gate, s *acls.Selector) (any, error) {
-		return acls.CheckLogin(r.Context(), g, s, body.Password)
-	})(c, r)
+	return acls.CheckLogin(r.Context(), a.refreshedGate(r), &s, body.Password)
 }
 
-func createRules(c *side, r *http.Request, s acls.Selector) (any, error) {
-	rules, err := c.latestRules(r)
-	if err != nil {
-		return nil, err
-	}
+func (a *Admin) planRules(r *httpjson.Request, _ httpjson.None, s acls.Selector) (*operation.Op[acls.Created], error) {
+	c := a.side.Load()
 	if err := acls.RefuseDirectoryUsers(c.gate, &s); err != nil {
 		return nil, err
 	}
-	return acls.Create(r.Context(), c.auditedCluster(r), rules, &s)
-}
-
-func deleteRules(c *side, r *http.Request) (any, error) {
-	s, err := acls.ParseQuery(r.URL.RawQuery)
-	if err != nil {
-		return nil, err
-	}
-	rules, err := c.latestRules(r)
-	if err != nil {
-		return nil, err
-	}
-	return acls.Delete(r.Context(), c.auditedCluster(r), rules, s)
+	return acls.PlanCreate(c.auditedCluster(r.Context()), c.gate.Snapshot(), &s)
 }
 
 // auditedCluster returns the cluster for a request that changes rules, so that its audit records name them.
-func (s *side) auditedCluster(r *http.Request) front.Cluster {
-	return s.gate.AuditedCluster(s.Cluster(), audit.EffectsOf(r.Context()))
-}
-
-// latestRules returns the rules after this node has applied all committed changes.
-func (s *side) latestRules(r *http.Request) (*auth.Snapshot, error) {
-	err := front.AwaitDone(r.Context(), s.Cluster().Sync)
-	return s.gate.Snapshot(), err
+func (s *side) auditedCluster(ctx context.Context) front.Cluster {
+	return s.gate.AuditedCluster(s.Cluster(), audit.EffectsOf(ctx))
 }

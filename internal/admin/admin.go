@@ -53,6 +53,7 @@ type Admin struct {
 	queues  monitor.Queues   // nil: no AMQP here
 	traffic *counters.Tally
 	bulk    bulkapi.Options // completed in Begin
+	bulkAPI bulkapi.API     // set in Begin
 	links   *links.Manager  // nil on a node without links
 	login   login.Handler
 	pages   pages
@@ -116,37 +117,18 @@ func New(log *slog.Logger) *Admin {
 	a.mux.HandleFunc("GET "+MetricsPath+"/", a.metrics)
 	a.login = login.Handler{Sessions: a.sessions}
 	a.login.AddRoutes(a.mux)
-	a.mux.HandleFunc("GET /api/trine/v1/nodes", a.serve(auth.Describe, a.nodes))
-	a.mux.HandleFunc("GET /api/trine/v1/events", a.serve(auth.Describe, a.recent))
-	a.mux.HandleFunc("GET /api/trine/v1/oauth/keys", a.serve(auth.Describe, a.oauthKeys))
-	a.mux.HandleFunc("GET /api/trine/v1/cluster", a.serve(auth.Describe, a.cluster))
-	a.mux.HandleFunc("POST /api/trine/v1/cluster/version", a.serve(auth.Alter, withBody(a.raise)))
-	a.mux.HandleFunc("PUT /api/trine/v1/cluster/failure-timeout", a.serve(auth.Alter, withBody(a.setFailureTimeout)))
-	a.mux.HandleFunc("PUT /api/trine/v1/cluster/repair-after", a.serve(auth.Alter, withBody(a.setRepairAfter)))
-	a.mux.HandleFunc("GET /api/trine/v1/cluster/replicas", a.serve(auth.Describe, a.defaultReplicas))
-	a.mux.HandleFunc("PUT /api/trine/v1/cluster/replicas", a.serve(auth.Alter, withBody(a.setDefaultReplicas)))
-	a.mux.HandleFunc("GET /api/trine/v1/health", a.serve(auth.Describe, a.health))
 	a.mux.HandleFunc("GET "+health.NodePartPath, a.servePeers(a.nodePart))
-	a.mux.HandleFunc("GET /api/trine/v1/listeners", a.serve(auth.Describe, a.listeners))
 	a.mux.HandleFunc("GET "+listenersPartPath, a.servePeers(a.listenersPart))
-	a.mux.HandleFunc("GET /api/trine/v1/nodes/leaving", a.serve(auth.Describe, a.leaving))
-	a.mux.HandleFunc("POST /api/trine/v1/nodes/drain", a.serve(auth.Alter, withBody(a.drain)))
-	a.mux.HandleFunc("POST /api/trine/v1/nodes/remove", a.serve(auth.Alter, withBody(a.remove)))
-	a.mux.HandleFunc("GET /api/trine/v1/streams", a.serve(auth.Describe, a.streams))
-	a.mux.HandleFunc("PATCH /api/trine/v1/streams", a.serve(auth.Alter, withBody(a.alter)))
-	a.mux.HandleFunc("POST /api/trine/v1/move", a.serve(auth.Alter, withBody(a.move)))
-	a.mux.HandleFunc("POST /api/trine/v1/elect", a.serve(auth.Alter, withBody(a.elect)))
-	a.mux.HandleFunc("GET "+electPath, a.answer(a.electCopy))
-	a.mux.HandleFunc("POST "+electPath, a.answer(a.electCopy))
-	a.mux.HandleFunc("GET /api/trine/v1/shared", a.serve(auth.Describe, a.shared))
-	a.mux.HandleFunc("POST /api/trine/v1/shared", a.serve(auth.Alter, withBody(a.share)))
-	a.mux.HandleFunc("DELETE /api/trine/v1/shared", a.serve(auth.Alter, a.unshare))
+	a.mux.HandleFunc("GET "+electPath, a.servePeers(a.electCopy))
+	a.mux.HandleFunc("POST "+electPath, a.servePeers(a.electCopy))
 	a.mux.HandleFunc("GET "+monitor.PartPath, a.servePeers(a.part))
 	a.routeViews()
+	a.routeCluster()
+	a.routeReplication()
+	a.routeDefinitions()
+	a.Route(httpjson.Read(spec("GET openapi.json", httpjson.AnyTag, "Get the OpenAPI description of this API"), a.describeAPI))
 	a.routeObjects()
 	a.routeBulk()
-	a.mux.HandleFunc("GET /api/trine/v1/streams/risk", a.view(a.risk))
-	a.mux.HandleFunc("DELETE /api/trine/v1/client", a.view(a.endClient))
 	a.mux.HandleFunc("POST "+endClientPath, a.servePeers(a.endForNode))
 	a.routeDrills()
 	a.routeAccessRules()
@@ -172,7 +154,8 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 	s.survey.SetShares(s.shared)
 	s.survey.JudgeBy(s.health.LeaderSurveys)
 	ctx, cancel := context.WithCancel(context.Background())
-	s.bulk = a.newBulkAPI(ctx, s)
+	s.bulk = &a.bulkAPI
+	*s.bulk = *a.newBulkAPI(ctx, s)
 	go func() { // ends with the metadata's answer, or with End
 		if err := nodes.Prepare(ctx); err != nil && ctx.Err() == nil {
 			a.log.Debug("failed to create the secret for requests between nodes; the first request will retry", "err", err)

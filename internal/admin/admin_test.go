@@ -113,7 +113,7 @@ func TestStreamsAreListedDescribedAndAltered(t *testing.T) {
 		{"PATCH", "/api/trine/v1/streams?name=x/1", `{"colour":1}`, 400, "unknown field"},
 		{"PATCH", "/api/trine/v1/streams?name=x/1", `{"flush":"often"}`, 400, "use each or lazy"},
 		{"PATCH", "/api/trine/v1/streams?name=x/1", `"` + strings.Repeat("x", 2<<20), 413, "too large"},
-		{"POST", "/api/trine/v1/move?name=x/1", `{"nodes":[]}`, 400, "at least one target node is required"},
+		{"POST", "/api/trine/v1/move?name=x/1", `{"nodes":[]}`, 400, "must not be empty"},
 		{"DELETE", "/api/trine/v1/streams?name=x/1", "", 405, ""},
 	} {
 		code, text := ask(t, at, c.method, c.path, c.body)

@@ -1,13 +1,11 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/url"
-	"slices"
-	"strings"
 	"time"
 
 	"trine/internal/core"
@@ -34,8 +32,7 @@ type AuditLog struct {
 const AuditRecordsMax = 10_000
 
 const (
-	auditPath      = "/api/trine/v1/audit"
-	auditFilesPath = auditPath + "/files" // for other nodes
+	auditFilesPath = "/api/trine/v1/audit/files" // for other nodes
 
 	auditSearchTimeout = 5 * time.Second
 )
@@ -51,31 +48,27 @@ func (a *Admin) ServeAudit(s *auditlog.Store) {
 }
 
 func (a *Admin) routeAudit() {
-	a.mux.HandleFunc("GET "+auditPath, a.view(a.searchAudit))
-	a.mux.HandleFunc("GET "+auditPath+"/export", a.exportAudit)
+	a.Route(
+		httpjson.Read(spec("GET audit", httpjson.Administrator, "Search the audit log"), a.searchAudit),
+		httpjson.Stream[httpjson.None, httpjson.Binary](httpjson.Spec{Pattern: "GET audit/export", Access: httpjson.Administrator,
+			Summary: "Download all matching records of the audit log", Timeout: httpjson.NoTimeout}, a.exportAudit),
+	)
 	a.mux.HandleFunc("POST "+auditFilesPath+"/export", a.exportAuditFiles)
 	a.mux.HandleFunc("POST "+auditFilesPath, a.servePeers(func(_ *side, r *http.Request) (any, error) {
-		q, err := parseAuditQuery(r.URL.Query())
+		filter, err := forwardedFilter(r)
 		if err != nil {
 			return nil, err
 		}
-		log, err := a.searchAuditFiles(r.Context(), q)
-		log.Operations = AuditOperations(r.URL.Query())
+		log, err := a.searchAuditFiles(r.Context(), filter.query())
+		log.Operations = filter.Operations()
 		return log, err
 	}))
 }
 
 // searchAudit searches the streams if this node writes to them, and otherwise the files of all nodes.
-func (a *Admin) searchAudit(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	if !v.Administers() {
-		return nil, v.MissingTag(auth.AdministratorTag)
-	}
-	q, err := parseAuditQuery(r.URL.Query())
-	if err != nil {
-		return nil, err
-	}
-	log := AuditLog{Source: "off", Result: auditlog.Result{Items: []audit.Record{}},
-		Operations: AuditOperations(r.URL.Query()), Warnings: AuditWarnings(r.URL.Query())}
+func (a *Admin) searchAudit(r *httpjson.Request, filter AuditFilter) (AuditLog, error) {
+	c, q := a.side.Load(), filter.query()
+	log := AuditLog{Source: "off", Result: auditlog.Result{Items: []audit.Record{}}, Operations: filter.Operations(), Warnings: filter.Warnings()}
 	if a.audit.HasStream() {
 		ctx, cancel := context.WithTimeout(r.Context(), auditSearchTimeout)
 		defer cancel()
@@ -97,7 +90,7 @@ func (a *Admin) searchAudit(c *side, v *monitor.Viewer, r *http.Request) (any, e
 		if n.Self {
 			return a.searchAuditFiles(ctx, q)
 		}
-		return askAuditFiles(ctx, c.nodes, n, r.URL.Query())
+		return askAuditFiles(ctx, c.nodes, n, httpjson.EncodeQuery(filter))
 	}) {
 		if part.Err != nil {
 			log.Missing = append(log.Missing, part.Node)
@@ -156,26 +149,9 @@ func askAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, quer
 	return log, err
 }
 
-func parseAuditQuery(values url.Values) (auditlog.Query, error) {
-	q := auditlog.Query{User: values.Get("user"), Protocol: values.Get("protocol"), Operation: strings.Join(AuditOperations(values), ","),
-		Outcome: audit.Outcome(values.Get("outcome")), Text: values.Get("text"), All: values.Get("all") == "true"}
-	since, errSince := number(values, "since", 0)
-	until, errUntil := number(values, "until", 0)
-	limit, errLimit := number(values, "max", 100)
-	switch err := cmp.Or(errSince, errUntil, errLimit); {
-	case err != nil:
-		return q, err
-	case !slices.Contains([]string{"", "true", "false"}, values.Get("all")):
-		return q, httpjson.InvalidParameter("all", values.Get("all"), "is not true or false")
-	case limit < 1 || limit > AuditRecordsMax:
-		return q, httpjson.InvalidParameter("max", values.Get("max"), "is not between 1 and 10000")
-	case !slices.Contains([]audit.Outcome{"", audit.Success, audit.Denied, audit.Failure}, q.Outcome):
-		return q, httpjson.InvalidParameter("outcome", string(q.Outcome), "is not success, denied or failure")
-	case q.Protocol != "" && !slices.Contains(audit.Protocols, q.Protocol):
-		return q, httpjson.InvalidParameter("protocol", q.Protocol, "is not one of "+strings.Join(audit.Protocols, ", "))
-	}
-	if q.Max, q.Since = int(limit), time.UnixMilli(since); until != 0 {
-		q.Until = time.UnixMilli(until)
-	}
-	return q, nil
+// forwardedFilter decodes the query of another node. One of the previous release also forwards empty parameters.
+func forwardedFilter(r *http.Request) (*AuditFilter, error) {
+	query, decoded := r.URL.Query(), new(auditExportQuery)
+	maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
+	return &decoded.AuditFilter, httpjson.DecodeQuery(query.Encode(), decoded)
 }

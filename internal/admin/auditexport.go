@@ -9,12 +9,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
 
-	"trine/internal/admin/await"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/audit"
@@ -30,12 +28,17 @@ var AuditFormats = []string{"jsonl", "csv"}
 // AuditMissingHeader is the response header that lists the nodes whose records an export lacks.
 const AuditMissingHeader = "X-Trine-Missing-Nodes"
 
+type auditExportQuery struct {
+	AuditFilter
+	Format string `query:"format" enum:"jsonl,csv" doc:"the default is jsonl"`
+}
+
 // exportAudit sends all records that match a search, from the same source as searchAudit.
-func (a *Admin) exportAudit(w http.ResponseWriter, r *http.Request) {
+func (a *Admin) exportAudit(w http.ResponseWriter, r *httpjson.Request, q auditExportQuery) error {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	format := cmp.Or(r.URL.Query().Get("format"), AuditFormats[0])
-	records, err := a.selectAuditRecords(w, r.WithContext(ctx), format)
+	format := cmp.Or(q.Format, AuditFormats[0])
+	records, err := a.selectAuditRecords(w, r.WithContext(ctx), &q.AuditFilter)
 	if err == nil {
 		name := "trine-audit-" + time.UnixMilli(int64(a.events.Audit().Now())).UTC().Format("2006-01-02-150405") + "." + format
 		w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", name))
@@ -43,33 +46,15 @@ func (a *Admin) exportAudit(w http.ResponseWriter, r *http.Request) {
 		err = a.sendAuditRecords(w, records, format, false)
 	}
 	if err != nil {
-		auth.RecordDenial(r, err)
 		w.Header().Del("Content-Disposition")
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(prepareError(w, err))
-		_ = json.NewEncoder(w).Encode(httpjson.Problem{Error: await.Explain(err), Kind: core.KindOf(err).String()}) // the client may be gone
 	}
+	return err
 }
 
-// selectAuditRecords authorizes an export, and returns its records. They are valid until the request's context ends.
-func (a *Admin) selectAuditRecords(w http.ResponseWriter, r *http.Request, format string) (auditlog.Records, error) {
-	c, err := a.seam()
-	if err != nil {
-		return nil, err
-	}
-	v, err := c.viewer(r)
-	if err != nil {
-		return nil, err
-	}
-	q, err := parseAuditQuery(r.URL.Query())
-	switch {
-	case !v.Administers():
-		return nil, v.MissingTag(auth.AdministratorTag)
-	case err != nil:
-		return nil, err
-	case !slices.Contains(AuditFormats, format):
-		return nil, httpjson.InvalidParameter("format", format, "is not csv or jsonl")
-	case a.audit.HasStream():
+// selectAuditRecords returns the records of an export. They are valid until the request's context ends.
+func (a *Admin) selectAuditRecords(w http.ResponseWriter, r *http.Request, filter *AuditFilter) (auditlog.Records, error) {
+	c, q := a.side.Load(), filter.query()
+	if a.audit.HasStream() {
 		return func(yield func(*audit.Record, error) bool) {
 			a.audit.ExportStreams(r.Context(), q)(func(record *audit.Record, err error) bool {
 				if err != nil {
@@ -86,7 +71,7 @@ func (a *Admin) selectAuditRecords(w http.ResponseWriter, r *http.Request, forma
 	var missing []string
 	for _, part := range monitor.FanOut(opening, c.Cluster(), func(*core.NodeInfo) bool { return true }, func(n core.NodeInfo) (auditlog.Records, error) {
 		if !n.Self {
-			return openAuditFiles(r.Context(), c.nodes, n, r.URL.Query())
+			return openAuditFiles(r.Context(), c.nodes, n, httpjson.EncodeQuery(filter))
 		} else if a.audit.HasFile() {
 			return a.audit.ExportFiles(r.Context(), q), nil
 		}
@@ -143,7 +128,7 @@ func (a *Admin) sendAuditRecords(w http.ResponseWriter, records auditlog.Records
 
 // exportAuditFiles sends the matches in this node's files to another node. The status is 204 if this node writes none.
 func (a *Admin) exportAuditFiles(w http.ResponseWriter, r *http.Request) {
-	q, err := parseAuditQuery(r.URL.Query())
+	filter, err := forwardedFilter(r)
 	switch c := a.side.Load(); {
 	case c == nil || !c.nodes.Signed(r):
 		w.WriteHeader(http.StatusUnauthorized)
@@ -153,7 +138,7 @@ func (a *Admin) exportAuditFiles(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 	default:
 		_ = http.NewResponseController(w).Flush() // the first match can take long; a failure also fails the next write
-		_ = a.sendAuditRecords(w, a.audit.ExportFiles(r.Context(), q), "jsonl", true)
+		_ = a.sendAuditRecords(w, a.audit.ExportFiles(r.Context(), filter.query()), "jsonl", true)
 	}
 }
 

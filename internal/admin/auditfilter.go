@@ -1,31 +1,49 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	"trine/internal/front/audit"
 	"trine/internal/protocol"
+	"trine/internal/service/auditlog"
 )
 
-// AuditOperations returns the operations that the parameters of GET /audit select.
-func AuditOperations(values url.Values) []string {
-	names := strings.Fields(strings.ReplaceAll(strings.ToLower(strings.Join(values["operation"], ",")), ",", " "))
+// AuditFilter has the parameters of GET /audit.
+type AuditFilter struct {
+	Text      string        `query:"text" empty:"ok" doc:"text that the record contains"`
+	User      string        `query:"user" doc:"a name, optionally with its backend as in ldap:ann"`
+	Protocol  string        `query:"protocol" enum:"http,amqp,stream,mqtt,stomp,kafka,rocketmq,rocketmq-grpc"`
+	Outcome   audit.Outcome `query:"outcome" enum:"success,denied,failure"`
+	Operation []string      `query:"operation" doc:"a list such as queue.delete,user"`
+	Since     int64         `query:"since" doc:"the earliest time"`
+	Until     int64         `query:"until" doc:"the latest time"`
+	All       bool          `query:"all" doc:"include routine records"`
+	Max       int           `query:"max" minimum:"1" maximum:"10000" doc:"the most records of a search (default 100)"`
+}
+
+func (f *AuditFilter) query() auditlog.Query {
+	q := auditlog.Query{User: f.User, Protocol: f.Protocol, Operation: strings.Join(f.Operations(), ","), Outcome: f.Outcome,
+		Text: f.Text, All: f.All, Max: cmp.Or(f.Max, 100), Since: time.UnixMilli(f.Since)}
+	if f.Until != 0 {
+		q.Until = time.UnixMilli(f.Until)
+	}
+	return q
+}
+
+// Operations returns the selected operations.
+func (f *AuditFilter) Operations() []string {
+	names := strings.Fields(strings.ReplaceAll(strings.ToLower(strings.Join(f.Operation, ",")), ",", " "))
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// AuditWarnings explains which parameters of GET /audit cannot match. They are not errors, because earlier releases accept
-// them, and because a later release may have further operations.
-func AuditWarnings(values url.Values) (warnings []string) {
-	q, err := parseAuditQuery(values)
-	if err != nil {
-		return nil
-	}
-	wanted, known := AuditOperations(values), audit.Operations()
+// Warnings explains which parameters cannot match. They are not errors, because another release may have further operations.
+func (f *AuditFilter) Warnings() (warnings []string) {
+	q, wanted, known := f.query(), f.Operations(), audit.Operations()
 	for _, name := range wanted {
 		if !slices.Contains(known, name) {
 			warnings = append(warnings, fmt.Sprintf("no record has the operation %q; %s", name, suggestOperation(name, known)))

@@ -1,11 +1,11 @@
 package admin
 
 import (
-	"net/url"
 	"strings"
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/service/httpjson"
 )
 
 func TestAuditFilterThatCannotMatchGetsAWarning(t *testing.T) {
@@ -24,8 +24,11 @@ func TestAuditFilterThatCannotMatchGetsAWarning(t *testing.T) {
 		"since=5&until=4":                        "is empty",
 		"since=99999999999999":                   "future",
 	} {
-		values, _ := url.ParseQuery(query)
-		if got := strings.Join(AuditWarnings(values), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
+		var filter AuditFilter
+		if err := httpjson.DecodeQuery(query, &filter); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(filter.Warnings(), "\n"); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", query, got, want)
 		}
 	}

@@ -3,16 +3,17 @@ package admin
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
+	"trine/internal/admin/acls"
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/socket"
 	"trine/internal/protocol"
 	"trine/internal/service/auth"
-	"trine/internal/service/monitor"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/operation"
 	"trine/internal/util/english"
 )
 
@@ -36,29 +37,30 @@ type BlockResult struct {
 func (a *Admin) ListJobs(of func(user string) []protocol.Job) { a.jobs = append(a.jobs, of) }
 
 func (a *Admin) routeBlockedUsers() {
-	const path = "/api/trine/v1/blocked-users"
-	route := func(pattern string, fn func(*side, *monitor.Viewer, *http.Request) (any, error)) {
-		a.mux.HandleFunc(pattern, a.view(func(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-			if !v.Administers() {
-				return nil, v.MissingTag(auth.AdministratorTag)
-			}
-			return fn(c, v, r)
-		}))
-	}
-	route("GET "+path, func(c *side, _ *monitor.Viewer, _ *http.Request) (any, error) {
-		return BlockedUsers{append([]auth.BlockedUser{}, c.gate.Snapshot().BlockedUsers()...)}, nil
-	})
-	route("PUT "+path+"/{name}", a.blockUser)
-	route("DELETE "+path+"/{name}", func(c *side, _ *monitor.Viewer, r *http.Request) (any, error) {
-		return done{}, c.gate.Unblock(r.Context(), r.PathValue("name"))
-	})
+	a.Route(
+		httpjson.Read(spec("GET blocked-users", httpjson.Administrator, "List the blocked names"),
+			func(*httpjson.Request, httpjson.None) (BlockedUsers, error) {
+				return BlockedUsers{append([]auth.BlockedUser{}, a.side.Load().gate.Snapshot().BlockedUsers()...)}, nil
+			}),
+		httpjson.Change(spec("PUT blocked-users/{name}", httpjson.Administrator, "Block a name, and close its connections"), a.planBlock),
+		httpjson.Change(spec("DELETE blocked-users/{name}", httpjson.Administrator, "Remove a block"),
+			func(r *httpjson.Request, _, _ httpjson.None) (*operation.Op[httpjson.None], error) {
+				op := new(operation.Op[httpjson.None])
+				return op, acls.PlanUnblock(&op.Steps, a.side.Load().gate, r.PathValue("name"))
+			}),
+	)
 }
 
 // countWaitMax limits how long counting a user's connections may delay the block.
 const countWaitMax = time.Second
 
-func (a *Admin) blockUser(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	result := BlockResult{Name: r.PathValue("name")}
+func (a *Admin) planBlock(r *httpjson.Request, _, _ httpjson.None) (*operation.Op[BlockResult], error) {
+	c := a.side.Load()
+	op := &operation.Op[BlockResult]{Result: BlockResult{Name: r.PathValue("name")}}
+	result := &op.Result
+	if err := acls.PlanBlock(&op.Steps, c.gate, result.Name, r.Caller); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), countWaitMax)
 	defer cancel()
 	if clients, err := c.survey.ClientsNow(ctx); err == nil {
@@ -69,15 +71,15 @@ func (a *Admin) blockUser(c *side, v *monitor.Viewer, r *http.Request) (any, err
 			}
 		}
 	}
-	if err := c.gate.Block(r.Context(), result.Name, v.Principal); err != nil {
-		return nil, err
-	}
-	result.Jobs = a.jobsOf(result.Name)
-	result.Next = stepsAfterBlock(c.gate, c.Cluster(), &result)
-	if warning := blockWarning(c.gate, result.Name, result.Connections != nil && *result.Connections > 0); warning != "" {
-		result.Warnings = []string{warning}
-	}
-	return result, nil
+	op.Add(func(context.Context) error {
+		result.Jobs = a.jobsOf(result.Name)
+		result.Next = stepsAfterBlock(c.gate, c.Cluster(), result)
+		if warning := blockWarning(c.gate, result.Name, result.Connections != nil && *result.Connections > 0); warning != "" {
+			result.Warnings = []string{warning}
+		}
+		return nil
+	})
+	return op, nil
 }
 
 func (a *Admin) jobsOf(name string) []protocol.Job {

@@ -2,12 +2,11 @@ package admin
 
 import (
 	"context"
-	"net/http"
 
 	"trine/internal/admin/bulkapi"
 	"trine/internal/front/interop"
 	"trine/internal/service/bulk"
-	"trine/internal/service/monitor"
+	"trine/internal/service/httpjson"
 	"trine/internal/util/memory"
 )
 
@@ -26,18 +25,20 @@ func (a *Admin) routeBulk() {
 	a.bulk = bulkapi.Options{Protocols: map[interop.Protocol]bulk.Protocol{}, Subscribers: new(bulkapi.Subscribers),
 		Authenticate: a.authenticate, CheckWritable: a.checkWritable}
 	a.LimitMemory(memory.NewAccount(memory.BudgetMax), bulkapi.RequestBytesMax)
-	a.mux.HandleFunc("GET /api/trine/v1/bulk/target", a.view(func(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-		return c.bulk.DescribeTarget(v, r)
-	}))
-	a.mux.HandleFunc("POST /api/trine/v1/bulk/seek", a.view(func(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-		return c.bulk.Seek(v, r)
-	}))
-	a.mux.HandleFunc("POST /api/trine/v1/bulk/commit", a.view(func(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-		return done{}, c.bulk.Commit(v, r)
-	}))
-	a.mux.HandleFunc("POST /api/trine/v1/bulk/produce", a.transfer((*bulkapi.API).Produce))
-	a.mux.HandleFunc("POST /api/trine/v1/bulk/fetch", a.transfer((*bulkapi.API).Fetch))
-	a.mux.HandleFunc("POST /api/trine/v1/bulk/subscribe", bulkapi.FullDuplex(a.transfer((*bulkapi.API).Subscribe)))
+	api := &a.bulkAPI
+	unlimited := func(pattern, summary string) httpjson.Spec {
+		return httpjson.Spec{Pattern: pattern, Access: httpjson.AnyTag, Summary: summary, Timeout: httpjson.NoTimeout}
+	}
+	subscribe := unlimited("POST bulk/subscribe", "Consume from a queue, with a frame for each line of the request")
+	subscribe.FullDuplex = true
+	a.Route(
+		httpjson.Read(spec("GET bulk/target", httpjson.AnyTag, "Find a queue, topic or exchange, and the size limit of a batch"), api.DescribeTarget),
+		httpjson.Stream[httpjson.Binary, bulk.Produced](unlimited("POST bulk/produce", "Store a batch of messages"), api.Produce),
+		httpjson.Call(spec("POST bulk/seek", httpjson.AnyTag, "Get a cursor for each partition"), api.Seek),
+		httpjson.Stream[bulk.Fetch, httpjson.Binary](unlimited("POST bulk/fetch", "Read a frame with messages and the new cursors"), api.Fetch),
+		httpjson.Call(spec("POST bulk/commit", httpjson.AnyTag, "Commit the offsets of a group that has no members"), api.Commit),
+		httpjson.Stream[httpjson.Binary, httpjson.Binary](subscribe, api.Subscribe),
+	)
 }
 
 // newBulkAPI completes the options with what a serving node provides.
@@ -45,17 +46,4 @@ func (a *Admin) newBulkAPI(ctx context.Context, s *side) *bulkapi.API {
 	o := a.bulk
 	o.Cluster, o.Gate, o.Survey, o.Shares = s.Cluster(), s.gate, s.survey, s.shared
 	return bulkapi.New(ctx, o)
-}
-
-// transfer is like view for a handler that applies its own limits and writes its own response unless it fails.
-func (a *Admin) transfer(fn func(*bulkapi.API, *monitor.Viewer, http.ResponseWriter, *http.Request) error) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		v, err := a.authenticate(r)
-		if err == nil {
-			err = fn(a.side.Load().bulk, v, w, r)
-		}
-		if err != nil {
-			a.answer(func(*side, *http.Request) (any, error) { return nil, err })(w, r)
-		}
-	}
 }

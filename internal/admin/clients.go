@@ -15,6 +15,7 @@ import (
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
 )
 
 // Roster is where the node's listeners tell of their clients.
@@ -44,28 +45,45 @@ const endClientPath = "/api/trine/v1/client/end"
 // endedBy is what a client is told whom an operator ends without a reason.
 const endedBy = "closed by an operator"
 
-// endClient ends a connection. Who does not administer may end his own.
-func (a *Admin) endClient(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	q := r.URL.Query()
-	if q.Has("user") {
-		return done{}, a.DisconnectUser(r.Context(), v.Principal, q.Get("user"), cmp.Or(q.Get("reason"), endedBy))
+type disconnectQuery struct {
+	Node   core.NodeID `query:"node" doc:"the node of the connection"`
+	ID     string      `query:"id" doc:"the connection's ID on that node"`
+	User   string      `query:"user" doc:"instead of node and id; only an administrator can close the connections of other users"`
+	Reason string      `query:"reason" doc:"what the client is told"`
+}
+
+// planDisconnect closes connections. A caller who is no administrator may close only its own.
+func (a *Admin) planDisconnect(r *httpjson.Request, q disconnectQuery, _ httpjson.None) (*operation.Op[httpjson.None], error) {
+	if byID := q.ID != "" && q.Node != 0; q.User == "" && !byID || q.User != "" && (q.ID != "" || q.Node != 0) {
+		return nil, core.Fail("close connection", core.Invalid, "specify either node and id, or user")
 	}
-	none := &core.Error{Op: "close connection", Name: q.Get("id"), Kind: core.NotExist, Detail: "no such connection on node " + q.Get("node")}
+	c, v := a.viewer(r)
 	all, err := c.survey.ClientsNow(r.Context())
 	if err != nil {
 		return nil, err
 	}
+	op, reason := new(operation.Op[httpjson.None]), cmp.Or(q.Reason, endedBy)
+	var changes []operation.Change
 	for i := range all.Items {
 		one := &all.Items[i]
-		if one.ID != q.Get("id") || strconv.Itoa(int(one.Node)) != q.Get("node") || !v.SeesClient(one) {
-			continue
-		}
-		if !v.Administers() && !v.Owns(one) {
+		change := operation.Change{Action: operation.Delete, Kind: "connection", Name: one.ID,
+			Text: fmt.Sprintf("Close the %s connection from %s on node %d", one.FullProtocol(), one.Address, one.Node)}
+		switch permitted := v.Administers() || v.Owns(one); {
+		case q.User != "" && one.HasUser(q.User) && permitted:
+			changes = append(changes, change)
+		case one.ID != q.ID || one.Node != q.Node || !v.SeesClient(one):
+		case !permitted:
 			return nil, fmt.Errorf("close another user's connection: %w", v.MissingTag(auth.AdministratorTag))
+		default:
+			op.Add(func(ctx context.Context) error { return a.end(ctx, c, one, reason) }, change)
+			return op, nil
 		}
-		return done{}, a.end(r.Context(), c, one, cmp.Or(q.Get("reason"), endedBy))
 	}
-	return nil, none
+	if q.User == "" {
+		return nil, &core.Error{Op: "close connection", Name: q.ID, Kind: core.NotExist, Detail: fmt.Sprint("no such connection on node ", q.Node)}
+	}
+	op.Add(func(ctx context.Context) error { return a.DisconnectUser(ctx, v.Principal, q.User, reason) }, changes...)
+	return op, nil
 }
 
 // DisconnectUser closes the connections of the users that a name selects. A caller who is not an administrator closes

@@ -1,27 +1,29 @@
 package admin
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"trine/internal/admin/drills"
 	"trine/internal/core"
-	"trine/internal/front/interop/sharing"
-	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
 )
 
-// drillsPath is where drills are started, and drillHerePath where nodes ask each other for the one that runs there.
-const (
-	drillsPath    = "/api/trine/v1/drills"
-	drillHerePath = drillsPath + "/here"
-)
+// drillHerePath is where nodes ask each other for the drill that runs there.
+const drillHerePath = "/api/trine/v1/drills/here"
 
 func (a *Admin) routeDrills() {
-	a.mux.HandleFunc("GET "+drillsPath, a.view(a.drills))
-	a.mux.HandleFunc("POST "+drillsPath, a.view(a.startDrill))
-	a.mux.HandleFunc("DELETE "+drillsPath+"/{id}", a.view(a.endDrill))
+	a.Route(
+		httpjson.Read(spec("GET drills", httpjson.AnyTag, "List the latest drill of each queue and topic"), a.drills),
+		httpjson.Change(spec("POST drills", httpjson.Administrator, "Start a failure drill"), a.planDrill),
+		httpjson.Change(spec("DELETE drills/{id}", httpjson.Administrator, "Stop a drill, or delete a finished one"), a.planDrillEnd),
+	)
 	a.mux.HandleFunc("GET "+drillHerePath, a.servePeers(a.drillHere))
 	a.mux.HandleFunc("DELETE "+drillHerePath, a.servePeers(a.endDrillHere))
 }
@@ -33,13 +35,12 @@ type Drills struct {
 
 // DrillAsk asks for a drill.
 type DrillAsk struct {
-	Protocol sharing.Protocol `json:"protocol"`
-	VHost    string           `json:"vhost"`
-	Name     string           `json:"name"`
-	Fault    string           `json:"fault"`
+	monitor.Ref
+	Fault string `json:"fault" required:"true" doc:"handover transfers the leadership; death waits up to 5 minutes for you to stop the leader's node"`
 }
 
-func (a *Admin) drills(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
+func (a *Admin) drills(r *httpjson.Request, _ httpjson.None) (Drills, error) {
+	c, v := a.viewer(r)
 	all := Drills{Items: []drills.Drill{}}
 	add := func(one *drills.Drill) {
 		if v.Sees(one.Protocol, one.VHost, one.Name) {
@@ -49,7 +50,7 @@ func (a *Admin) drills(c *side, v *monitor.Viewer, r *http.Request) (any, error)
 	if one := c.drills.Here(); one != nil {
 		add(one)
 	} else if one := c.drills.Elsewhere(); one != nil {
-		if b, err := c.askDrill(r, one.Node, http.MethodGet, ""); err == nil {
+		if b, err := c.askDrill(r.Context(), one.Node, http.MethodGet, ""); err == nil {
 			var now drills.Drill
 			if json.Unmarshal(b, &now) == nil && now.ID == one.ID {
 				one = &now
@@ -64,25 +65,9 @@ func (a *Admin) drills(c *side, v *monitor.Viewer, r *http.Request) (any, error)
 	return all, nil
 }
 
-// administer refuses who may not have drills.
-func administer(r *http.Request, v *monitor.Viewer) error {
-	if v.Administers() {
-		return nil
-	}
-	err := v.MissingTag(auth.AdministratorTag)
-	auth.RecordDenial(r, err)
-	return err
-}
-
-func (a *Admin) startDrill(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	var ask DrillAsk
-	if err := administer(r, v); err != nil {
-		return nil, err
-	}
-	if err := decode(r, &ask); err != nil {
-		return nil, err
-	}
-	o, err := c.named(r, v, url.Values{"protocol": {string(ask.Protocol)}, "vhost": {ask.VHost}, "name": {ask.Name}})
+func (a *Admin) planDrill(r *httpjson.Request, _ httpjson.None, ask DrillAsk) (*operation.Op[*drills.Drill], error) {
+	c, v := a.viewer(r)
+	o, err := c.find(r.Context(), v, ask.Ref)
 	if err != nil {
 		return nil, err
 	}
@@ -93,33 +78,39 @@ func (a *Admin) startDrill(c *side, v *monitor.Viewer, r *http.Request) (any, er
 	if len(parts) == 0 {
 		return nil, &core.Error{Op: "start drill", Name: o.Name, Kind: core.NotExist}
 	}
-	return c.drills.Start(r.Context(), &drills.Wanted{Protocol: o.Protocol, VHost: o.VHost, Name: o.Name, Fault: ask.Fault,
-		Promise: o.Promise.Text, By: v.User, Like: parts[0]})
+	wanted := &drills.Wanted{Protocol: o.Protocol, VHost: o.VHost, Name: o.Name, Fault: ask.Fault, Promise: o.Promise.Text, By: v.User, Like: parts[0]}
+	return operation.Single(func(ctx context.Context) (*drills.Drill, error) { return c.drills.Start(ctx, wanted) },
+		operation.Change{Action: operation.Create, Kind: "drill", VHost: o.VHost, Name: o.Name}), c.drills.Check(wanted)
 }
 
-// endDrill stops a drill that runs, and forgets it as one that has ended.
-func (a *Admin) endDrill(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	if err := administer(r, v); err != nil {
-		return nil, err
+// planDrillEnd stops a drill that runs, or deletes one that has ended.
+func (a *Admin) planDrillEnd(r *httpjson.Request, _, _ httpjson.None) (*operation.Op[httpjson.None], error) {
+	c, id := a.side.Load(), r.PathValue("id")
+	running := cmp.Or(c.drills.Here(), c.drills.Elsewhere())
+	if (running == nil || running.ID != id) && !slices.ContainsFunc(c.drills.Ended(), func(d drills.Drill) bool { return d.ID == id }) {
+		return nil, &core.Error{Op: "delete drill", Name: id, Kind: core.NotExist}
 	}
-	id := r.PathValue("id")
-	if c.drills.Stop(r.Context(), id) {
-		return done{}, nil
-	}
-	if one := c.drills.Elsewhere(); one != nil && one.ID == id {
-		if _, err := c.askDrill(r, one.Node, http.MethodDelete, id); err != nil {
-			return nil, &core.Error{Op: "stop drill", Name: id, Kind: core.Unavailable, Err: err}
+	op := new(operation.Op[httpjson.None])
+	op.Add(func(ctx context.Context) error {
+		if c.drills.Stop(ctx, id) {
+			return nil
 		}
-		return done{}, nil
-	}
-	return done{}, c.drills.Forget(r.Context(), id)
+		if one := c.drills.Elsewhere(); one != nil && one.ID == id {
+			if _, err := c.askDrill(ctx, one.Node, http.MethodDelete, id); err != nil {
+				return &core.Error{Op: "stop drill", Name: id, Kind: core.Unavailable, Err: err}
+			}
+			return nil
+		}
+		return c.drills.Forget(ctx, id)
+	}, operation.Change{Action: operation.Delete, Kind: "drill", Name: id})
+	return op, nil
 }
 
 // askDrill asks the node that carries a drill out.
-func (s *side) askDrill(r *http.Request, node core.NodeID, method, id string) ([]byte, error) {
+func (s *side) askDrill(ctx context.Context, node core.NodeID, method, id string) ([]byte, error) {
 	for _, n := range s.Cluster().Nodes() {
 		if n.Node == node && n.Reachable() {
-			return s.nodes.Ask(r.Context(), n, method, drillHerePath+"?id="+url.QueryEscape(id))
+			return s.nodes.Ask(ctx, n, method, drillHerePath+"?id="+url.QueryEscape(id))
 		}
 	}
 	return nil, &core.Error{Op: "contact node", Kind: core.Unavailable}

@@ -16,16 +16,15 @@ import (
 	"trine/internal/front"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
 	"trine/internal/util/ctxtime"
 )
 
 // Elect names the node whose copy of a stream shall lead, whatever it lacks.
 type Elect struct {
-	Node core.NodeID `json:"node"` // 0, of mode majority: the one whose copy is the longest
-
-	// Of mode majority alone.
-	Force  bool `json:"force,omitempty"`   // also where other copies may come back
-	DryRun bool `json:"dry_run,omitempty"` // only say what would go on, and whether it may
+	Node   core.NodeID `json:"node,omitempty" minimum:"0" doc:"in the mode majority, the default is the node with the longest log"`
+	Force  bool        `json:"force,omitempty" doc:"in the mode majority, elect it even if other replicas may return or have more messages"`
+	DryRun bool        `json:"dry_run,omitempty" doc:"change nothing, and in the mode majority return remains"`
 }
 
 // Elected is a stream that an operator gave a leader.
@@ -50,30 +49,51 @@ type Remains struct {
 	Part  bool       `json:"partly,omitempty"` // it has not got all of the stream yet
 }
 
-func (a *Admin) elect(c *side, r *http.Request, ask Elect) (any, error) {
-	s, err := lookup(r.Context(), c, r.URL.Query().Get("name"))
+func (a *Admin) planElection(r *httpjson.Request, q streamQuery, ask Elect) (*operation.Op[Elected], error) {
+	c := a.side.Load()
+	s, err := lookup(r.Context(), c, q.Name)
 	if err != nil {
 		return nil, err
 	}
-	out := Elected{}
-	if s.Policy.Raft() {
-		out.Remains, err = c.electAlone(r.Context(), s, &ask)
-	} else if !ask.DryRun {
-		err = c.electReplica(r.Context(), s.Name, ask.Node)
-	}
-	if err == nil {
-		s, err = lookup(r.Context(), c, s.Name)
+	var remains *Remains
+	elect := core.Operation{Elect: &core.Elect{Stream: s.Name, Node: ask.Node}}
+	switch {
+	case s.Policy.Raft():
+		if remains, err = c.chooseRemains(r.Context(), s, &ask); err == nil {
+			ask.Node = remains.Node
+		}
+	case ask.DryRun:
+	case ask.Node == 0:
+		err = core.Fail("elect leader", core.Invalid, "specify the node whose replica should become leader")
+	default:
+		err = c.explainElection(elect.Elect, await.Try(r.Context(), c.Members(), core.Trial{Operation: elect}))
 	}
 	if err != nil {
 		return nil, err
 	}
-	out.Stream = c.health.DescribeStream(r.Context(), s)
-	return out, nil
+	if ask.DryRun {
+		return &operation.Op[Elected]{Result: Elected{c.health.DescribeStream(r.Context(), s), remains}}, nil
+	}
+	op := operation.Single(func(ctx context.Context) (_ Elected, err error) {
+		if remains != nil {
+			err = c.electAlone(ctx, s, &ask)
+		} else {
+			err = c.explainElection(elect.Elect, await.Operate(ctx, c.Members(), elect))
+		}
+		described, err := c.describeChanged(ctx, s, err)
+		return Elected{described, remains}, err
+	}, operation.Change{Action: operation.Run, Kind: streamKind, Name: s.Name, Uncounted: s.Leader != ask.Node,
+		Text: fmt.Sprintf("Make the replica on node %d the leader of %q", ask.Node, s.Name)})
+	if remains != nil {
+		op.Warn("the replica on node %d has all confirmed messages below offset %d, and its log ends at offset %d; messages that "+
+			"other replicas confirmed at offset %[2]d or later may be lost", remains.Node, remains.CompleteTo, remains.End)
+	}
+	return op, nil
 }
 
-// electReplica forces an election in a leader-follower stream. Its errors name the node instead of its disk.
-func (s *side) electReplica(ctx context.Context, name string, id core.NodeID) error {
-	err := await.Operate(ctx, s.Members(), core.Operation{Elect: &core.Elect{Stream: name, Node: id}})
+// explainElection names the node instead of its disk in the error of an election in a leader-follower stream.
+func (s *side) explainElection(e *core.Elect, err error) error {
+	name, id := e.Stream, e.Node
 	if core.KindOf(err) != core.Unavailable {
 		return err
 	}
@@ -87,8 +107,8 @@ func (s *side) electReplica(ctx context.Context, name string, id core.NodeID) er
 	return &core.Error{Op: "elect leader", Name: name, Kind: core.Unavailable, Detail: fmt.Sprintf("node %d is %s", id, state)}
 }
 
-// electAlone has one copy of a group go on without the others.
-func (s *side) electAlone(ctx context.Context, st *core.Stream, ask *Elect) (*Remains, error) {
+// chooseRemains returns the replica of a Raft group that would continue without the others.
+func (s *side) chooseRemains(ctx context.Context, st *core.Stream, ask *Elect) (*Remains, error) {
 	refused := func(k core.Kind, format string, args ...any) error {
 		return &core.Error{Op: "elect leader", Name: st.Name, Kind: k, Detail: fmt.Sprintf(format, args...)}
 	}
@@ -108,22 +128,24 @@ func (s *side) electAlone(ctx context.Context, st *core.Stream, ask *Elect) (*Re
 		}
 		r = &all[i]
 	}
-	switch {
-	case ask.DryRun:
-		return r, nil
-	case r.Refused != "":
+	if r.Refused != "" && !ask.DryRun {
 		return nil, refused(core.Conflict, "%s", r.Refused)
 	}
-	if err := s.electThere(ctx, r.Node, st.Name, ask.Force); err != nil {
-		return nil, err
+	return r, nil
+}
+
+// electAlone has one copy of a group go on without the others.
+func (s *side) electAlone(ctx context.Context, st *core.Stream, ask *Elect) error {
+	if err := s.electThere(ctx, ask.Node, st.Name, ask.Force); err != nil {
+		return err
 	}
 	for { // it leads within a moment, at first as a stream's only copy
 		now, err := lookup(ctx, s, st.Name)
 		if err != nil || now.Gen > st.Gen && now.Leader != 0 && !now.Changing && now.Policy.Raft() {
-			return r, err
+			return err
 		}
 		if ctxtime.Sleep(ctx, 20*time.Millisecond) != nil {
-			return nil, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }
@@ -192,9 +214,6 @@ func (s *side) electThere(ctx context.Context, id core.NodeID, name string, forc
 
 // electCopy answers other nodes: what this one's copy has, or, asked by POST, that it goes on.
 func (a *Admin) electCopy(c *side, r *http.Request) (any, error) {
-	if !c.nodes.Signed(r) {
-		return nil, &core.Error{Op: "elect leader", Kind: core.Denied, Detail: "this endpoint is restricted to cluster nodes"}
-	}
 	name, force := r.URL.Query().Get("name"), r.URL.Query().Get("force") != ""
 	if r.Method == http.MethodPost {
 		return struct{}{}, c.electThere(r.Context(), c.Self().Node, name, force)

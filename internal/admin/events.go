@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -12,6 +11,7 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front/events"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 )
 
@@ -22,34 +22,33 @@ type Events struct {
 	Missing []core.NodeID  `json:"missing,omitempty"` // nodes that did not answer
 }
 
-// eventsShown is how many events an answer has unless max= says another number.
-const eventsShown = 1000
+type eventsQuery struct {
+	Since core.Stamp `query:"since" doc:"the earliest time"`
+	Kind  string     `query:"kind" enum:"refused,node,election,loss,version,transfer,link"`
+	Max   *int       `query:"max" minimum:"0" doc:"the most events (default 1,000)"`
+	Here  bool       `query:"here" hidden:"true"`
+}
 
-func (a *Admin) recent(c *side, r *http.Request) (any, error) {
-	q := r.URL.Query()
-	since, err := number(q, "since", 0)
-	most, err2 := number(q, "max", eventsShown)
-	if err = cmp.Or(err, err2); err != nil {
-		return nil, err
-	}
-	own := a.events.Since(core.Stamp(since), q.Get("kind"))
+func (a *Admin) recent(r *httpjson.Request, q eventsQuery) (*Events, error) {
+	c := a.side.Load()
+	own := a.events.Since(q.Since, q.Kind)
 	for i := range own {
 		own[i].Node = cmp.Or(own[i].Node, c.Self().Node)
 	}
 	all := &Events{Items: own}
-	if q.Get("here") == "" {
-		ask := url.Values{"here": {"1"}, "since": q["since"], "kind": q["kind"]}
+	if !q.Here {
+		ask := httpjson.EncodeQuery(eventsQuery{Since: q.Since, Kind: q.Kind, Here: true})
 		theirs, missing := monitor.Gather[Events](r.Context(), c.Cluster(), c.nodes, "/api/trine/v1/events?"+ask.Encode())
 		for _, t := range theirs {
 			all.Items = append(all.Items, t.V.Items...)
 		}
 		all.Items, all.Missing = merged(all.Items), missing
-		if kind := q.Get("kind"); kind == "" || kind == events.EventLoss {
-			all.Items = append(all.Items, health.LossEvents(c, core.Stamp(since))...)
+		if q.Kind == "" || q.Kind == events.EventLoss {
+			all.Items = append(all.Items, health.LossEvents(c, q.Since)...)
 			slices.SortStableFunc(all.Items, func(a, b events.Event) int { return cmp.Compare(b.At, a.At) })
 		}
 	}
-	if most := int(max(most, 0)); len(all.Items) > most {
+	if most := *cmp.Or(q.Max, new(1000)); len(all.Items) > most {
 		all.Items, all.More = all.Items[:most], true
 	}
 	return all, nil

@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"net/url"
-	"strconv"
 
 	"trine/internal/admin/await"
 	"trine/internal/core"
@@ -115,16 +113,4 @@ func (s *side) decodeChange(r *http.Request, v any) error {
 		return err
 	}
 	return httpjson.BeginChange(r, s.Cluster())
-}
-
-// number reads a parameter that is one.
-func number(q url.Values, name string, none int64) (int64, error) {
-	if q.Get(name) == "" {
-		return none, nil
-	}
-	n, err := strconv.ParseInt(q.Get(name), 10, 64)
-	if err != nil {
-		return 0, &core.Error{Op: "parse parameter", Name: name, Kind: core.Invalid, Detail: strconv.Quote(q.Get(name)) + " is not an integer"}
-	}
-	return n, nil
 }

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,7 +15,7 @@ import (
 	"trine/internal/admin/metrics"
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/service/monitor"
+	"trine/internal/service/httpjson"
 	"trine/internal/util/prom"
 )
 
@@ -144,37 +143,31 @@ func checkDrained(self *core.NodeInfo) error {
 	return nil
 }
 
-// health answers GET /health. ?names= limits the names in each list. ?streams= adds the streams with that
-// prefix, and ?streams_up_to=N adds all of them if there are at most N.
-func (a *Admin) health(c *side, r *http.Request) (any, error) {
-	q := r.URL.Query()
-	names, err := strconv.Atoi(cmp.Or(q.Get("names"), "5"))
-	if err != nil || names < 1 {
-		return nil, &core.Error{Op: "parse parameter", Name: "names", Kind: core.Invalid, Detail: "must be a positive integer"}
+type healthQuery struct {
+	Names       int     `query:"names" minimum:"1" doc:"the most names in each entry of look (default 5)"`
+	Streams     *string `query:"streams" empty:"ok" doc:"also list the queues and partitions with this prefix"`
+	StreamsUpTo int     `query:"streams_up_to" minimum:"0" doc:"also list all queues and partitions, if there are at most this many"`
+}
+
+func (a *Admin) health(r *httpjson.Request, q healthQuery) (*health.Report, error) {
+	prefix := ""
+	if q.Streams != nil {
+		prefix, q.StreamsUpTo = *q.Streams, math.MaxInt
 	}
-	few, err := number(q, "streams_up_to", 0)
-	if err != nil {
-		return nil, err
-	}
-	if q.Has("streams") {
-		few = math.MaxInt
-	}
-	h, all := c.health.Check(r.Context(), names, int(few))
-	h.Streams = slices.DeleteFunc(all, func(s health.Stream) bool { return !strings.HasPrefix(s.Name, q.Get("streams")) })
+	h, all := a.side.Load().health.Check(r.Context(), cmp.Or(q.Names, 5), q.StreamsUpTo)
+	h.Streams = slices.DeleteFunc(all, func(s health.Stream) bool { return !strings.HasPrefix(s.Name, prefix) })
 	return h, nil
 }
 
-// riskNames is how many queues and topics each list has unless max= says another number.
-const riskNames = 100
+type riskQuery struct {
+	Without string   `query:"without" doc:"the IDs of the failed nodes, separated by commas"`
+	Zones   []string `query:"zone" doc:"a failed zone"`
+	Max     *int     `query:"max" minimum:"0" doc:"the most queues and topics in each list (default 100)"`
+}
 
-// risk answers what the failure of the nodes ?without=N,M and of the zones ?zone=A would mean.
-func (a *Admin) risk(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	q := r.URL.Query()
-	names, err := number(q, "max", riskNames)
-	if err != nil {
-		return nil, err
-	}
-	return c.health.Risk(r.Context(), q, int(max(names, 0)), v.Sees)
+func (a *Admin) risk(r *httpjson.Request, q riskQuery) (*health.Risk, error) {
+	c, v := a.viewer(r)
+	return c.health.Risk(r.Context(), q.Without, q.Zones, *cmp.Or(q.Max, new(100)), v.Sees)
 }
 
 // healthMetrics is the source of the metrics about the cluster's health. They are zero while the node does not serve.

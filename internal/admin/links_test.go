@@ -12,7 +12,9 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/links"
+	"trine/internal/standby/driver"
 )
 
 // fencedLink is the driver and the runner of a link that stores its password.
@@ -28,7 +30,7 @@ func (fencedLink) Update(_ context.Context, _ links.Link, s links.Spec) (json.Ra
 }
 
 func (fencedLink) Command(_ context.Context, verb string, _ json.RawMessage, by auth.Principal) (any, error) {
-	return verb + " by " + by.User, nil
+	return driver.Result{Warnings: []string{verb + " by " + by.User}}, nil
 }
 
 func (l fencedLink) Start(links.Link, core.Change) links.Runner { return l }
@@ -67,9 +69,9 @@ func TestLinkRoutesCheckPermissionsAndHideCredentials(t *testing.T) {
 	}{
 		{"manager", "GET role", "", 200, "{}"},
 		{"admin", "POST links", `{"name":"dr","color":1}`, 400, "unknown field"},
-		{"admin", "POST links", `{"name":"dr",` + spec, 201, `"state":"fenced"`},
+		{"admin", "POST links", `{"name":"dr",` + spec, 201, `"state": "fenced"`},
 		{"admin", "POST links", `{"name":"dr",` + spec, 409, "already exists"},
-		{"admin", "PUT links/dr", "{" + spec, 200, `"name":"dr"`},
+		{"admin", "PUT links/dr", "{" + spec, 200, `"name": "dr"`},
 		{"monitor", "GET links", "", 200, `"name": "dr"`},
 		{"monitor", "GET links/dr", "", 200, "trine link rejoin dr"},
 		{"monitor", "GET links/other", "", 404, "not found"},
@@ -77,12 +79,12 @@ func TestLinkRoutesCheckPermissionsAndHideCredentials(t *testing.T) {
 		{"monitor", "GET events?kind=link", "", 200, "was created"},
 		{"manager", "GET role", "", 200, "This cluster is fenced"},
 		{"admin", "POST links/dr/rejoin", "", 200, "rejoin by admin"},
-		{"admin", "POST links/dr/rejoin", "[]", 400, "JSON object"},
+		{"admin", "POST links/dr/rejoin", "[]", 400, "must be an object"},
 		{"admin", "POST links/dr/cutover", `{"dryrun":true}`, 400, "unknown field"},
 		{"admin", "POST links/dr/cutover", `{"abort":true,"dry_run":true}`, 400, "cannot be combined"},
 		{"admin", "POST links/dr/cutover", `{"abort":true,"topics":["a"]}`, 400, "cannot be combined"},
 		{"admin", "POST links/dr/cutover", `{"timeout_ms":-1}`, 400, "must not be negative"},
-		{"admin", "POST links/dr/cutover", `{"dry_run":true}`, 200, "cutover by admin"},
+		{"admin", "POST links/dr/cutover", `{"dry_run":true}`, 400, "is a standby link"},
 		{"admin", "DELETE links/dr?force=maybe", "", 400, "true or false"},
 		{"admin", "DELETE links/dr", "", 204, ""},
 		{"monitor", "GET links", "", 200, `"items": []`},
@@ -112,7 +114,7 @@ func TestStartingNodeDoesNotReportMissingRoutes(t *testing.T) {
 		a.Handle(fallback, http.NotFoundHandler())
 		for _, method := range []string{"GET", "POST"} {
 			w := httptest.NewRecorder()
-			if a.ServeHTTP(w, httptest.NewRequest(method, linksPath+"/dr", nil)); w.Code != http.StatusServiceUnavailable {
+			if a.ServeHTTP(w, httptest.NewRequest(method, httpjson.Prefix+"links/dr", nil)); w.Code != http.StatusServiceUnavailable {
 				t.Errorf("%s with the fallback %s: status %d", method, fallback, w.Code)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol"
+	"trine/internal/service/httpjson"
 )
 
 // listenersPartPath is where nodes ask each other for their ListenerSettings.
@@ -51,8 +52,8 @@ func (a *Admin) SetListeners(settings func() *ListenerSettings) { a.listenerSett
 func (a *Admin) listenersPart(*side, *http.Request) (any, error) { return a.listenerSettings(), nil }
 
 // listeners answers GET /listeners with all nodes except witnesses.
-func (a *Admin) listeners(c *side, r *http.Request) (any, error) {
-	return a.allListeners(r.Context(), c), nil
+func (a *Admin) listeners(r *httpjson.Request, _ httpjson.None) ([]NodeListeners, error) {
+	return a.allListeners(r.Context(), a.side.Load()), nil
 }
 
 func (a *Admin) allListeners(ctx context.Context, c *side) []NodeListeners {

@@ -16,6 +16,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 )
 
 // listedBroker has a fixed list of streams, whose local replicas end at offset 3.
@@ -111,11 +112,15 @@ func TestHealthOfManyStreamsCollectsOffsetsOnlyIfItUsesThem(t *testing.T) {
 			a.Begin(b, gate, listener.dial)
 			defer a.End()
 
-			answer, err := a.health(a.side.Load(), httptest.NewRequest("GET", "/api/trine/v1/health"+tt.query, nil))
+			var q healthQuery
+			r := httptest.NewRequest("GET", "/api/trine/v1/health"+tt.query, nil)
+			if err := httpjson.DecodeQuery(r.URL.RawQuery, &q); err != nil {
+				t.Fatal(err)
+			}
+			h, err := a.health(&httpjson.Request{Request: r}, q)
 			if err != nil {
 				t.Fatal(err)
 			}
-			h := answer.(*health.Report)
 			if got := offsetRounds.Load(); got != tt.offsetRounds || h.Nodes[0].BehindRecords != tt.behind || len(h.Unanswered) > 0 {
 				t.Errorf("%s: %d requests for offsets, %d records behind, unanswered %v; want %d requests and %d records",
 					tt.name, got, h.Nodes[0].BehindRecords, h.Unanswered, tt.offsetRounds, tt.behind)

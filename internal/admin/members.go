@@ -5,26 +5,29 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
+	"slices"
 
 	"trine/internal/admin/await"
 	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
+	"trine/internal/util/english"
 )
 
-// Drain asks that everything leaves a node, or no longer.
+// Drain is a request to move everything off a node, or to cancel that.
 type Drain struct {
-	Node        core.NodeID `json:"node"`
-	Back        bool        `json:"back,omitempty"`         // it is used again
-	FewerCopies bool        `json:"fewer_copies,omitempty"` // also where no other node can take a copy
+	Node        core.NodeID `json:"node" required:"true" minimum:"1"`
+	Back        bool        `json:"back,omitempty" doc:"cancel the drain"`
+	FewerCopies bool        `json:"fewer_copies,omitempty" doc:"drop the replicas that no other node can take"`
 }
 
-// Remove asks that a node is a member no longer.
+// Remove is a request to end a node's membership.
 type Remove struct {
-	Node  core.NodeID `json:"node"`
-	Force bool        `json:"force,omitempty"` // also where data is lost with it
+	Node  core.NodeID `json:"node" required:"true" minimum:"1"`
+	Force bool        `json:"force,omitempty" doc:"accept a loss of data"`
 }
 
 // Leaving is what of a node is left.
@@ -58,20 +61,61 @@ func (s *side) member(id core.NodeID) (core.NodeInfo, front.Members, error) {
 	return core.NodeInfo{}, nil, &core.Error{Op: "find node", Name: fmt.Sprint(id), Kind: core.NotExist}
 }
 
-func (a *Admin) drain(c *side, r *http.Request, d Drain) (any, error) {
-	err := await.Operate(r.Context(), c.Members(), core.Operation{Drain: &core.Draining{Node: d.Node, Back: d.Back, Fewer: d.FewerCopies}})
+func (a *Admin) planDrain(r *httpjson.Request, _ httpjson.None, d Drain) (*operation.Op[*Leaving], error) {
+	c := a.side.Load()
+	drain := core.Operation{Drain: &core.Draining{Node: d.Node, Back: d.Back, Fewer: d.FewerCopies}}
+	if err := await.Try(r.Context(), c.Members(), core.Trial{Operation: drain}); err != nil {
+		return nil, err
+	}
+	n, _, err := c.member(d.Node)
 	if err != nil {
 		return nil, err
 	}
-	return c.leaving(r.Context(), d.Node, false)
+	var changes []operation.Change
+	change := operation.Change{Action: operation.Run, Kind: "node", Name: fmt.Sprint(d.Node)}
+	if streams := c.streamsOn(d.Node); !d.Back {
+		change.Text = fmt.Sprintf("Drain node %d, which has %s", d.Node, english.Count(len(streams), "replica"))
+		if d.FewerCopies {
+			change.Replicas = c.withoutOtherHost(streams, d.Node)
+		}
+		changes = append(changes, change)
+	} else if n.Draining {
+		change.Text = fmt.Sprintf("Return node %d to service", d.Node)
+		changes = append(changes, change)
+	}
+	return operation.Single(func(ctx context.Context) (*Leaving, error) {
+		if err := await.Operate(ctx, c.Members(), drain); err != nil {
+			return nil, err
+		}
+		return c.leaving(ctx, d.Node, false)
+	}, changes...), nil
 }
 
-func (a *Admin) leaving(c *side, r *http.Request) (any, error) {
-	id, err := strconv.ParseInt(r.URL.Query().Get("node"), 10, 32)
-	if err != nil {
-		return nil, &core.Error{Op: "find node", Kind: core.Invalid, Detail: "the node parameter is required and must be a node ID"}
+// streamsOn returns the streams that have a replica on a node.
+func (s *side) streamsOn(id core.NodeID) []*core.Stream {
+	return slices.DeleteFunc(slices.Clone(s.Streams().List("")), func(st *core.Stream) bool { return st.MemberOn(id) < 0 })
+}
+
+// withoutOtherHost counts the streams whose replica on a node no other node can take.
+func (s *side) withoutOtherHost(streams []*core.Stream, id core.NodeID) (count int) {
+	nodes := s.Cluster().Nodes()
+	for _, st := range streams {
+		if len(st.Members) > 1 && !slices.ContainsFunc(nodes, func(n core.NodeInfo) bool {
+			return n.Node != id && n.Alive && !n.Draining && !n.Witness && st.MemberOn(n.Node) < 0
+		}) {
+			count++
+		}
 	}
-	return c.leaving(r.Context(), core.NodeID(id), r.URL.Query().Get("here") != "")
+	return count
+}
+
+type leavingQuery struct {
+	Node core.NodeID `query:"node" required:"true"`
+	Here bool        `query:"here" hidden:"true"`
+}
+
+func (a *Admin) leaving(r *httpjson.Request, q leavingQuery) (*Leaving, error) {
+	return a.side.Load().leaving(r.Context(), q.Node, q.Here)
 }
 
 // leaving says what is left on a node: as this one knows it, or as all do.
@@ -119,36 +163,44 @@ func (s *side) askLeaving(ctx context.Context, id core.NodeID, out *Leaving) boo
 // ReportRemoval says that this node has stopped because it was removed from the cluster.
 func (a *Admin) ReportRemoval() { a.reportRemoval() }
 
-func (a *Admin) remove(c *side, r *http.Request, m Remove) (any, error) {
-	if m.Node != c.Self().Node {
-		return c.remove(r.Context(), m)
+func (a *Admin) planRemoval(r *httpjson.Request, _ httpjson.None, m Remove) (*operation.Op[*Leaving], error) {
+	c := a.side.Load()
+	l, err := c.leaving(r.Context(), m.Node, false)
+	switch {
+	case err != nil:
+		return nil, err
+	case l.State == "removed":
+		return &operation.Op[*Leaving]{Result: l}, nil
+	case !m.Force && !l.Empty:
+		return nil, &core.Error{Op: "remove node", Name: fmt.Sprint(m.Node), Kind: core.Unavailable, Err: l.needed()}
 	}
+	changes := []operation.Change{{Action: operation.Delete, Kind: "node", Name: fmt.Sprint(m.Node),
+		Text: fmt.Sprintf("Remove node %d permanently", m.Node)}}
+	for _, st := range c.streamsOn(m.Node) {
+		if len(st.Members) > 1 {
+			changes[0].Replicas++
+		}
+		if !slices.ContainsFunc(st.Members, func(other core.Member) bool { return other.InSync && other.Node != m.Node }) {
+			changes = append(changes, operation.Change{Action: operation.Run, Kind: streamKind, Name: st.Name, Uncounted: true,
+				Text: fmt.Sprintf("Discard the only in-sync replica of %q", st.Name)})
+		}
+	}
+	return operation.Single(func(ctx context.Context) (*Leaving, error) { return a.remove(ctx, c, m) }, changes...), nil
+}
+
+func (a *Admin) remove(ctx context.Context, c *side, m Remove) (l *Leaving, err error) {
 	// A node stops as soon as it learns of its own removal, and then completes no further call.
-	ctx, cancel := context.WithCancel(r.Context())
+	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(a.removed, cancel)()
-	l, err := c.remove(ctx, m)
-	if a.removed.Err() != nil {
+	err = await.Operate(ctx, c.Members(), core.Operation{Remove: &core.Removal{Node: m.Node, Force: m.Force}})
+	if err == nil || core.KindOf(err) == core.NotExist { // a concurrent request may have removed it
+		l, err = c.leaving(ctx, m.Node, false)
+	}
+	if m.Node == c.Self().Node && a.removed.Err() != nil {
 		return &Leaving{Node: m.Node, State: "removed", Stuck: []Stuck{}, Empty: true}, nil
 	}
 	return l, err
-}
-
-func (s *side) remove(ctx context.Context, m Remove) (*Leaving, error) {
-	l, err := s.leaving(ctx, m.Node, false)
-	if err != nil {
-		return nil, err
-	}
-	if !m.Force && !l.Empty && l.State != "removed" {
-		return nil, &core.Error{Op: "remove node", Name: fmt.Sprint(m.Node), Kind: core.Unavailable, Err: l.needed()}
-	}
-	if l.State != "removed" {
-		err = await.Operate(ctx, s.Members(), core.Operation{Remove: &core.Removal{Node: m.Node, Force: m.Force}})
-	}
-	if err != nil && core.KindOf(err) != core.NotExist { // a concurrent request may have removed it
-		return nil, err
-	}
-	return s.leaving(ctx, m.Node, false)
 }
 
 // needed says why a node cannot be removed yet.

@@ -3,6 +3,8 @@ package admin
 import (
 	"net/http"
 
+	"trine/internal/admin/health"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/tier"
 )
 
@@ -15,13 +17,18 @@ func (a *Admin) SetEventLoops(n int) { a.loops = n }
 // SetTier sets the source of this node's status of tiered storage. Call it before Begin.
 func (a *Admin) SetTier(status func() tier.Status) { a.tier = status }
 
-// nodes answers GET /nodes. With ?all=1, it includes the nodes that were removed. With ?brief, it asks no other node.
-func (a *Admin) nodes(c *side, r *http.Request) (any, error) {
+type nodesQuery struct {
+	All   bool `query:"all" doc:"include removed nodes"`
+	Brief bool `query:"brief" empty:"ok" doc:"ask no other node, and omit disk space, event loops and lag"`
+}
+
+func (a *Admin) nodes(r *httpjson.Request, q nodesQuery) ([]health.Node, error) {
+	c := a.side.Load()
 	list := c.Cluster().Nodes
-	if r.URL.Query().Get("all") != "" {
+	if q.All {
 		list = c.Members().All
 	}
-	if r.URL.Query().Has("brief") {
+	if q.Brief {
 		return c.health.DescribeNodesLocally(list()), nil
 	}
 	return c.health.DescribeNodes(r.Context(), list), nil

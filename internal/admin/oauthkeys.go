@@ -1,16 +1,16 @@
 package admin
 
 import (
-	"net/http"
-
 	"trine/internal/core"
+	"trine/internal/service/auth/oauth"
+	"trine/internal/service/httpjson"
 )
 
 // oauthKeys returns the state of this node's OAuth signing keys.
-func (a *Admin) oauthKeys(c *side, _ *http.Request) (any, error) {
-	v := c.gate.OAuth()
+func (a *Admin) oauthKeys(*httpjson.Request, httpjson.None) (oauth.KeyStatus, error) {
+	v := a.side.Load().gate.OAuth()
 	if v == nil {
-		return nil, &core.Error{Op: "get OAuth signing keys", Kind: core.NotExist, Detail: "--oauth-issuer is not set on this node"}
+		return oauth.KeyStatus{}, core.Fail("get OAuth signing keys", core.NotExist, "--oauth-issuer is not set on this node")
 	}
 	return v.Status(), nil
 }

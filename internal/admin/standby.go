@@ -13,6 +13,7 @@ import (
 func (a *Admin) ServeSites(d *driver.Driver) {
 	a.sites = d
 	a.mux.Handle(driver.Path, d)
+	a.Route(d.LostRoutes()...)
 }
 
 func (a *Admin) role() driver.Role {

@@ -1,10 +1,14 @@
 package admin
 
 import (
+	"encoding/json"
 	"net/http"
+	"slices"
 	"sync"
 
+	"trine/internal/admin/openapi"
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/service/definitions"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
@@ -38,6 +42,13 @@ func (a *Admin) Route(routes ...httpjson.Route) {
 func (a *Admin) viewer(r *httpjson.Request) (*side, *monitor.Viewer) {
 	s := a.side.Load()
 	return s, monitor.ViewerOf(s.gate, r.Caller)
+}
+
+func (a *Admin) describeAPI(*httpjson.Request, httpjson.None) (json.RawMessage, error) {
+	a.table.mu.Lock()
+	routes := slices.Clone(a.table.routes)
+	a.table.mu.Unlock()
+	return json.Marshal(openapi.Describe(routes, front.SelfIn(a.side.Load().Cluster().Nodes()).Release))
 }
 
 // Define adds the provider of some sections of the definitions.

@@ -15,7 +15,6 @@ import (
 )
 
 func (c *client) repairAfterCommand() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "repair-after [DURATION|off]",
 		Short: "Show or set the delay of automatic repair",
@@ -27,46 +26,32 @@ func (c *client) repairAfterCommand() *cobra.Command {
 			"The setting applies to all nodes, takes effect without a restart, and is stored in the cluster metadata.",
 			shortDuration(core.RepairDelayDefault), shortDuration(core.RepairDelayMin), shortDuration(core.RepairDelayMax)),
 		Example: "  trine cluster repair-after\n  trine cluster repair-after 15m\n  trine cluster repair-after off",
-		Args:    cobra.MaximumNArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			r, err := c.repairAfter(args)
-			switch {
-			case err != nil:
-				return err
-			case asJSON:
-				return term.PrintJSON(r)
-			case r.Enabled:
-				term.Printf("Automatic repair begins after a node has been down for %s.\n", shortDuration(core.Time(r.AfterMs)*core.Millisecond))
-			default:
-				term.Printf("Automatic repair is off.\n")
-			}
-			return nil
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	return setting(c, cmd, "cluster/repair-after", func(v *admin.Cluster) health.RepairAfter { return v.RepairAfter },
+		parseRepairAfter, printRepairAfter)
 }
 
-// repairAfter returns the repair delay, after setting it if args has a value.
-func (c *client) repairAfter(args []string) (r health.RepairAfter, err error) {
-	ask := admin.SetRepairAfter{AfterMs: new(int64)}
-	if len(args) > 0 && args[0] != "off" {
-		d, err := term.ParseDuration(args[0])
-		if err != nil || d == 0 || d%time.Millisecond != 0 {
-			return r, fmt.Errorf("invalid duration %q (use a unit, such as 90s, 30m, 12h or 2d, or off)", args[0])
-		}
-		if *ask.AfterMs = d.Milliseconds(); core.CheckRepairDelay(*ask.AfterMs) != nil {
-			return r, fmt.Errorf("duration %q is out of range (use %s to %s, or off)", args[0],
-				shortDuration(core.RepairDelayMin), shortDuration(core.RepairDelayMax))
-		}
+func parseRepairAfter(text string) (any, error) {
+	if text == "off" {
+		return admin.SetRepairAfter{AfterMs: new(int64)}, nil
 	}
-	if len(args) == 0 {
-		var v admin.Cluster
-		err = c.Call("GET", "cluster", nil, nil, &v)
-		return v.RepairAfter, err
+	d, err := term.ParseDuration(text)
+	if err != nil || d == 0 || d%time.Millisecond != 0 {
+		return nil, fmt.Errorf("invalid duration %q (use a unit, such as 90s, 30m, 12h or 2d, or off)", text)
 	}
-	err = c.Call("PUT", "cluster/repair-after", nil, ask, &r)
-	return r, err
+	if core.CheckRepairDelay(d.Milliseconds()) != nil {
+		return nil, fmt.Errorf("duration %q is out of range (use %s to %s, or off)", text,
+			shortDuration(core.RepairDelayMin), shortDuration(core.RepairDelayMax))
+	}
+	return admin.SetRepairAfter{AfterMs: new(d.Milliseconds())}, nil
+}
+
+func printRepairAfter(r health.RepairAfter) {
+	if r.Enabled {
+		term.Printf("Automatic repair begins after a node has been down for %s.\n", shortDuration(core.Time(r.AfterMs)*core.Millisecond))
+	} else {
+		term.Println("Automatic repair is off.")
+	}
 }
 
 // shortDuration formats a duration without trailing zero units, such as 30m instead of 30m0s.

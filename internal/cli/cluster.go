@@ -3,10 +3,12 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 )
@@ -41,7 +43,6 @@ func (c *client) versionCommand() *cobra.Command {
 func (c *client) raiseCommand() *cobra.Command {
 	var ask admin.Raise
 	var without []int32
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "raise",
 		Short: "Finalize an upgrade by raising the cluster version",
@@ -51,21 +52,19 @@ func (c *client) raiseCommand() *cobra.Command {
 			"all nodes support the new version.",
 		Example: "  trine cluster raise\n  trine cluster raise --without 3    # node 3 is permanently down",
 		Args:    cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error {
-			for _, n := range without {
-				ask.Without = append(ask.Without, core.NodeID(n))
-			}
-			var v admin.Cluster
-			if err := c.Call("POST", "cluster/version", nil, ask, &v); err != nil {
-				return err
-			}
-			return printCluster(&v, asJSON)
-		},
+	}
+	ch := c.Changer(cmd, 0)
+	cmd.RunE = func(*cobra.Command, []string) error {
+		for _, n := range without {
+			ask.Without = append(ask.Without, core.NodeID(n))
+		}
+		var v admin.Cluster
+		ch.Output = &v
+		return ch.Run(func(io.Writer) { _ = printCluster(&v, false) }, remote.Request{Method: "POST", Path: "cluster/version", Body: ask, Result: &v})
 	}
 	cmd.Flags().IntVar(&ask.Version, "to", 0, "target version (default: the newest version that the queried node supports)")
 	cmd.Flags().Int32SliceVar(&without, "without", nil, "IDs of unavailable nodes to ignore; they must be "+
 		"upgraded before they can rejoin")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -87,4 +86,33 @@ func printCluster(v *admin.Cluster, asJSON bool) error {
 		fmt.Fprintf(t, "%d\t%s\t%s\t%d\n", n.Node, state, cmp.Or(n.Release, "-"), n.Version)
 	}
 	return t.Flush()
+}
+
+// setting completes a command that shows one of the cluster's settings, or sets it to its argument. current selects the
+// setting, and parse returns the body of the request to path.
+func setting[T any](c *client, cmd *cobra.Command, path string, current func(*admin.Cluster) T, parse func(string) (any, error),
+	print func(T)) *cobra.Command {
+	ch := c.Changer(cmd, 0)
+	cmd.Args = cobra.MaximumNArgs(1)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			var v admin.Cluster
+			if err := c.Call("GET", "cluster", nil, nil, &v); err != nil {
+				return err
+			}
+			if ch.JSON {
+				return term.PrintJSON(current(&v))
+			}
+			print(current(&v))
+			return nil
+		}
+		body, err := parse(args[0])
+		if err != nil {
+			return err
+		}
+		result := new(T)
+		ch.Output = result
+		return ch.Run(func(io.Writer) { print(*result) }, remote.Request{Method: "PUT", Path: path, Body: body, Result: result})
+	}
+	return cmd
 }

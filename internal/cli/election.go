@@ -12,6 +12,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/admin/health"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/util/english"
@@ -21,8 +22,7 @@ import (
 type electing struct {
 	client *client
 	ask    admin.Elect
-	yes    bool
-	json   bool
+	*remote.Changer
 
 	replacedDisks bool // elect in all streams that lost their in-sync replicas with a disk
 	waiting       bool // elect in all streams that wait for nodes that are down
@@ -50,10 +50,10 @@ func (c *client) electCommand() *cobra.Command {
 			if !e.replacedDisks && !e.waiting {
 				return term.OneArg("a name from trine stream list", "kafka/greetings/0 --node 3")(cmd, args)
 			}
-			if e.waiting && (len(args) > 0 || node != 0 || e.json || e.replacedDisks) {
+			if e.waiting && (len(args) > 0 || node != 0 || e.JSON || e.replacedDisks) {
 				return errors.New("--waiting cannot be combined with a queue or partition name, --node, --json or --replaced-disks")
 			}
-			if len(args) > 0 || node != 0 || e.json {
+			if len(args) > 0 || node != 0 || e.JSON {
 				return errors.New("--replaced-disks cannot be combined with a queue or partition name, --node or --json")
 			}
 			return nil
@@ -63,14 +63,12 @@ func (c *client) electCommand() *cobra.Command {
 				return e.electAll(cmd.InOrStdin(), cmd.OutOrStdout())
 			}
 			e.ask.Node = core.NodeID(node)
-			return e.run(args[0], cmd.InOrStdin(), term.Stdout)
+			return e.run(args[0])
 		},
 	}
 	cmd.Flags().Int32Var(&node, "node", 0, "ID of the node whose replica becomes leader")
 	cmd.Flags().BoolVar(&e.ask.Force, "force", false, "elect the replica even if other replicas may come back online or have more messages")
-	cmd.Flags().BoolVar(&e.ask.DryRun, "dry-run", false, "show what may be lost without making changes")
-	cmd.Flags().BoolVar(&e.yes, "yes", false, "skip the confirmation prompt")
-	cmd.Flags().BoolVar(&e.json, "json", false, "output as JSON")
+	e.Changer = c.Changer(cmd, remote.Destroys)
 	cmd.Flags().BoolVar(&e.replacedDisks, "replaced-disks", false,
 		"elect leaders for all queues and partitions whose in-sync replicas were on replaced disks (omit NAME)")
 	cmd.Flags().BoolVar(&e.waiting, "waiting", false,
@@ -123,11 +121,11 @@ func (e *electing) electAll(in io.Reader, out io.Writer) error {
 	for _, name := range names {
 		fmt.Fprintf(out, "  %q\n", name)
 	}
-	if e.ask.DryRun {
+	if e.DryRun {
 		fmt.Fprintln(out, "Dry run: no changes were made.")
 		return nil
 	}
-	if !e.yes {
+	if !e.Yes {
 		if err := term.RequireYes(in, out); err != nil {
 			return err
 		}
@@ -153,59 +151,26 @@ func (e *electing) electAll(in io.Reader, out io.Writer) error {
 	return nil
 }
 
-func (e *electing) run(name string, in io.Reader, out io.Writer) error {
+func (e *electing) run(name string) error {
+	query := url.Values{"name": {name}}
 	var known []health.Stream
-	if err := e.client.Call("GET", "streams", url.Values{"name": {name}}, nil, &known); err != nil {
+	if err := e.client.Call("GET", "streams", query, nil, &known); err != nil {
 		return err
 	}
-	majority := len(known) == 1 && known[0].Mode == core.Majority(1).Mode()
-	switch {
-	case !majority && e.ask.Node == 0:
-		return errors.New("specify the node whose replica should become leader with --node")
-	case !majority && e.ask.DryRun:
-		return errors.New("--dry-run is supported only for queues and partitions that use majority replication")
-	case majority:
-		if err := e.plan(name, in, out); err != nil || e.ask.DryRun {
-			return err
+	var s admin.Elected
+	if known[0].Mode == core.Majority(1).Mode() {
+		e.Require(remote.RequiresYes)
+		if e.DryRun && e.JSON { // unlike a plan, this has the offsets as numbers
+			e.ask.DryRun = true
+			if err := e.client.Call("POST", "elect", query, e.ask, &s); err != nil {
+				return err
+			}
+			return term.PrintJSON(s)
 		}
+	} else if e.ask.Node == 0 {
+		return errors.New("specify the node whose replica should become leader with --node")
 	}
-	var s admin.Elected
-	if err := e.client.Call("POST", "elect", url.Values{"name": {name}}, e.ask, &s); err != nil {
-		return err
-	}
-	if e.json {
-		return term.PrintJSON(s)
-	}
-	return shown(&s.Stream, false)
-}
-
-// plan says what would go on, and asks unless it is confirmed already.
-func (e *electing) plan(name string, in io.Reader, out io.Writer) error {
-	var s admin.Elected
-	ask := e.ask
-	ask.DryRun = true
-	if err := e.client.Call("POST", "elect", url.Values{"name": {name}}, ask, &s); err != nil {
-		return err
-	}
-	r := s.Remains
-	if r == nil {
-		return fmt.Errorf("the node at %s runs a release that does not support this operation; upgrade it, or use another node with --http", e.client.At)
-	}
-	if e.json && e.ask.DryRun {
-		return term.PrintJSON(s)
-	}
-	if r.Leader == 0 && !e.json {
-		fmt.Fprintf(out, "The replica on node %d has all confirmed messages below offset %d, and its log ends at offset %d.\n"+
-			"Messages that other replicas confirmed at offset %d or later may be lost.\n", r.Node, r.CompleteTo, r.End, r.CompleteTo)
-	}
-	if r.Refused != "" {
-		return fmt.Errorf("no changes were made: %s", r.Refused)
-	}
-	if e.ask.DryRun {
-		fmt.Fprintln(out, "Dry run: no changes were made.")
-	}
-	if e.ask.DryRun || e.yes {
-		return nil
-	}
-	return term.RequireYes(in, out)
+	e.Output = &s
+	return e.Run(func(io.Writer) { _ = list([]health.Stream{s.Stream}) },
+		remote.Request{Method: "POST", Path: "elect", Query: query, Body: e.ask, Result: &s})
 }

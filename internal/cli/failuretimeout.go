@@ -13,7 +13,6 @@ import (
 )
 
 func (c *client) failureTimeoutCommand() *cobra.Command {
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "failure-timeout [DURATION]",
 		Short: "Show or set the node failure timeout",
@@ -24,36 +23,17 @@ func (c *client) failureTimeoutCommand() *cobra.Command {
 			"The setting applies to all nodes, takes effect without a restart, and is stored in the cluster metadata.",
 			time.Duration(core.FailureTimeoutMin), time.Duration(core.FailureTimeoutMax)),
 		Example: "  trine cluster failure-timeout\n  trine cluster failure-timeout 5s",
-		Args:    cobra.MaximumNArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			t, err := c.failureTimeout(args)
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.PrintJSON(t)
-			}
-			printFailureTimeout(t)
-			return nil
-		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
-	return cmd
+	return setting(c, cmd, "cluster/failure-timeout", func(v *admin.Cluster) health.FailureTimeout { return v.FailureTimeout },
+		parseFailureTimeout, printFailureTimeout)
 }
 
-// failureTimeout returns the failure timeout, after setting it if args has a duration.
-func (c *client) failureTimeout(args []string) (t health.FailureTimeout, err error) {
-	if len(args) == 0 {
-		var v admin.Cluster
-		err = c.Call("GET", "cluster", nil, nil, &v)
-		return v.FailureTimeout, err
-	}
-	d, err := term.ParseDuration(args[0])
+func parseFailureTimeout(text string) (any, error) {
+	d, err := term.ParseDuration(text)
 	if err != nil || d%time.Millisecond != 0 {
-		return t, fmt.Errorf("invalid duration %q (use a unit, such as 5s or 2500ms)", args[0])
+		return nil, fmt.Errorf("invalid duration %q (use a unit, such as 5s or 2500ms)", text)
 	}
-	err = c.Call("PUT", "cluster/failure-timeout", nil, admin.SetFailureTimeout{TimeoutMs: d.Milliseconds()}, &t)
-	return t, err
+	return admin.SetFailureTimeout{TimeoutMs: d.Milliseconds()}, nil
 }
 
 func printFailureTimeout(t health.FailureTimeout) {

@@ -16,6 +16,7 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
+	"trine/internal/service/operation"
 	"trine/internal/util/ctxtime"
 	"trine/internal/util/english"
 )
@@ -34,9 +35,10 @@ func nodeListCommand() *cobra.Command {
 	var c client
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "list",
-		Short: "List nodes with their state and replica counts",
-		Args:  cobra.NoArgs,
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List nodes with their state and replica counts",
+		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			all, err := c.members()
 			if err != nil {
@@ -91,9 +93,10 @@ func (c *client) members() (all []health.Node, err error) {
 // leave is what drain and remove have in common.
 type leave struct {
 	client
-	fewer, force, asJSON bool
-	node                 core.NodeID
-	said                 string
+	*remote.Changer
+	fewer, force bool
+	node         core.NodeID
+	said         string
 }
 
 const fewerHelp = "allow fewer replicas than the replication factor if no other node can host one; " +
@@ -112,8 +115,7 @@ func nodeDrainCommand() *cobra.Command {
 		Example: "  trine node drain 3 && trine node remove 3",
 	}
 	cmd.Flags().BoolVar(&l.fewer, "fewer-replicas", false, fewerHelp)
-	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output progress as JSON, one object per line")
-	return l.command(cmd, l.drain)
+	return l.command(cmd, remote.Destroys, func() error { return l.Run(nil, l.drainRequest(l.drain)) })
 }
 
 func nodeUndrainCommand() *cobra.Command {
@@ -124,17 +126,10 @@ func nodeUndrainCommand() *cobra.Command {
 		Long: "Return node N to service. The cluster then rebalances replicas and leaders onto the node, as it does\n" +
 			"for a new node. The node may not receive the same replicas that it had before the drain.",
 	}
-	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output as JSON")
-	return l.command(cmd, func() error {
-		var left admin.Leaving
-		if err := l.Call("POST", "nodes/drain", nil, admin.Drain{Node: l.node, Back: true}, &left); err != nil {
-			return err
-		}
-		if l.asJSON {
-			return term.PrintJSON(left)
-		}
-		term.Printf("Returned node %d to service.\n", l.node)
-		return nil
+	return l.command(cmd, 0, func() error {
+		l.Output = new(admin.Leaving)
+		return l.Run(remote.Say("Returned node %d to service.", l.node),
+			remote.Request{Method: "POST", Path: "nodes/drain", Body: admin.Drain{Node: l.node, Back: true}, Result: l.Output})
 	})
 }
 
@@ -154,13 +149,16 @@ func nodeRemoveCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&l.fewer, "fewer-replicas", false, fewerHelp)
 	cmd.Flags().BoolVar(&l.force, "force", false, "remove the node even if data is lost; queues and partitions "+
 		"whose only replica was on it are recreated empty")
-	cmd.Flags().BoolVar(&l.asJSON, "json", false, "output progress as JSON, one object per line")
-	return l.command(cmd, l.remove)
+	return l.command(cmd, remote.Deletes, l.planRemoval)
 }
 
 // command completes a command whose only argument is a node ID. The command sets l.node, and calls run.
-func (l *leave) command(cmd *cobra.Command, run func() error) *cobra.Command {
+func (l *leave) command(cmd *cobra.Command, traits remote.Trait, run func() error) *cobra.Command {
 	l.Flags(cmd)
+	l.Changer = l.client.Changer(cmd, traits)
+	if traits != 0 {
+		cmd.Flag("json").Usage = "output progress as JSON, one object per line"
+	}
 	cmd.Args = term.OneArg("a node ID from trine node list", "3")
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		n, err := strconv.ParseInt(args[0], 10, 32)
@@ -171,6 +169,12 @@ func (l *leave) command(cmd *cobra.Command, run func() error) *cobra.Command {
 		return run()
 	}
 	return cmd
+}
+
+// drainRequest returns a request that is planned as a drain, and applied by a procedure that begins with one.
+func (l *leave) drainRequest(procedure func() error) remote.Request {
+	return remote.Request{Method: "POST", Path: "nodes/drain", Body: admin.Drain{Node: l.node, FewerCopies: l.fewer || l.force},
+		Send: func(url.Values) error { return procedure() }}
 }
 
 // drain has everything leave the node, and watches until nothing is left there.
@@ -259,7 +263,7 @@ func (l *leave) say(left *admin.Leaving) {
 		return
 	}
 	l.said = text
-	if l.asJSON {
+	if l.JSON {
 		_ = printLine(left)
 	} else {
 		term.Println(text)
@@ -312,8 +316,8 @@ func (l *leave) stuck(left *admin.Leaving) error {
 	return drainBlockedError{errors.New(b.String())}
 }
 
-// remove drains the node and ends its membership.
-func (l *leave) remove() error {
+// planRemoval plans and runs remove.
+func (l *leave) planRemoval() error {
 	all, err := l.members()
 	if err != nil {
 		return err
@@ -326,6 +330,18 @@ func (l *leave) remove() error {
 			return nil
 		}
 	}
+	request := l.drainRequest(func() error { return l.remove(hasData) })
+	if l.force && !hasData { // nothing can be moved first, so the node knows what will be lost
+		request.Path, request.Body = "nodes/remove", admin.Remove{Node: l.node, Force: true}
+	} else {
+		l.Later = []operation.Change{{Action: operation.Delete, Kind: "node", Name: fmt.Sprint(l.node), Uncounted: l.force,
+			Text: fmt.Sprintf("Remove node %d permanently", l.node)}}
+	}
+	return l.Run(nil, request)
+}
+
+// remove drains the node and ends its membership.
+func (l *leave) remove(hasData bool) error {
 	drainErr := l.drain()
 	switch {
 	case drainErr == nil:
@@ -338,7 +354,7 @@ func (l *leave) remove() error {
 	if err := l.Call("POST", "nodes/remove", nil, admin.Remove{Node: l.node, Force: l.force}, &left); err != nil {
 		return err
 	}
-	if l.asJSON {
+	if l.JSON {
 		return printLine(&left)
 	}
 	term.Printf("Removed node %d.\n", l.node)

@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -27,7 +28,6 @@ const (
 )
 
 func (c *client) replicasCommand() *cobra.Command {
-	var yes, asJSON bool
 	cmd := &cobra.Command{
 		Use:   "replicas [1|3]",
 		Short: "Show or set the default number of replicas",
@@ -40,26 +40,37 @@ func (c *client) replicasCommand() *cobra.Command {
 			"Replicas that do not fit on the disks wait. The command then says how much space is missing, and fails.",
 		Example: "  trine cluster replicas\n  trine cluster replicas 3",
 		Args:    cobra.MaximumNArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error {
-			want, err := parseReplicas(args)
-			if err != nil {
-				return err
-			}
-			v, err := c.defaultReplicas()
-			if err == nil && want != 0 {
-				v, err = c.changeReplicas(v, want, yes)
-			}
-			if err != nil {
-				return err
-			}
-			if asJSON {
-				return term.PrintJSON(v)
-			}
-			return printReplicas(v)
-		},
 	}
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	ch := c.Changer(cmd, remote.Destroys)
+	show := func(v *admin.Replicas, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case ch.JSON:
+			return term.PrintJSON(v)
+		}
+		return printReplicas(v)
+	}
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		want, err := parseReplicas(args)
+		if err != nil {
+			return err
+		} else if want == 0 {
+			return show(c.defaultReplicas())
+		}
+		body := admin.SetReplicas{Replicas: want}
+		ch.AlwaysAsks = true // copying everything can take long
+		return ch.Run(nil, remote.Request{Method: "PUT", Path: replicasPath, Body: body, Send: func(query url.Values) error {
+			if len(ch.Plan.Changes) > 0 && (ch.Yes || !term.Asked()) {
+				fmt.Fprintln(term.Stderr, ch.Plan.Changes[0].Text)
+			}
+			v := new(admin.Replicas)
+			if err := c.Call("PUT", replicasPath, query, body, v); err != nil {
+				return err
+			}
+			return show(c.awaitReplicas(v))
+		}})
+	}
 	return cmd
 }
 
@@ -80,32 +91,13 @@ func (c *client) defaultReplicas() (*admin.Replicas, error) {
 	return v, c.Call("GET", replicasPath, nil, nil, v)
 }
 
-// changeReplicas describes the change, makes it, and waits until all streams follow it. Only its result goes to the
-// standard output.
-func (c *client) changeReplicas(before *admin.Replicas, want int, yes bool) (*admin.Replicas, error) {
-	if want != before.Replicas {
-		fmt.Fprintln(term.Stderr, describeReplicaChange(before, want))
-		if note := unusableNodes(before); note != "" {
-			fmt.Fprintln(term.Stderr, note)
-		}
-		if err := term.Confirm(yes, fmt.Sprintf("The default changes from %d to %d.", before.Replicas, want)); err != nil {
-			return nil, err
-		}
-	}
-	v := new(admin.Replicas)
-	if err := c.Call("PUT", replicasPath, nil, admin.SetReplicas{Replicas: want}, v); err != nil {
-		return nil, err
-	}
-	return c.awaitReplicas(v)
-}
-
 func (c *client) awaitReplicas(v *admin.Replicas) (*admin.Replicas, error) {
 	ctx, cancel := term.UntilInterrupted()
 	defer cancel()
 	var last string
 	var printed time.Time
 	for answered, advanced := time.Now(), time.Now(); ; {
-		remaining, _ := listSubjects(v, func(s *replicas.Counts) int { return s.Changing })
+		remaining, _ := v.ListSubjects(func(s *replicas.Counts) int { return s.Changing })
 		if remaining == "" {
 			return v, nil
 		}
@@ -141,35 +133,6 @@ func unusableNodes(v *admin.Replicas) string {
 	return english.Count(n, "node is", "nodes are") + " down or drained, so some replicas may have to wait (see trine status)."
 }
 
-// listSubjects returns a text such as "2 classic queues, 1 Kafka partition", and the size of the listed subjects.
-func listSubjects(v *admin.Replicas, count func(*replicas.Counts) int) (text string, bytes int64) {
-	var parts []string
-	for i := range v.Subjects {
-		s := &v.Subjects[i]
-		if n := count(s); n > 0 {
-			parts = append(parts, english.Count(n, strings.TrimSuffix(s.Subject, "s")))
-			bytes += s.Bytes
-		}
-	}
-	return strings.Join(parts, ", "), bytes
-}
-
-func describeReplicaChange(v *admin.Replicas, want int) string {
-	if want == 1 {
-		return "Classic queues and RocketMQ brokers without a mode of their own will keep only one replica, and will be unavailable\n" +
-			"while its node is down. Kafka partitions keep their in-sync replicas, but the default of min.insync.replicas returns to 1."
-	}
-	what, bytes := listSubjects(v, func(s *replicas.Counts) int { return s.Single })
-	switch added := min(want, v.Nodes) - 1; {
-	case what == "":
-		return "No existing queue or topic needs to be copied."
-	case added == 0:
-		return fmt.Sprintf("This will replicate %s (%v) when you add nodes.", what, term.Size(&bytes))
-	default:
-		return fmt.Sprintf("This will copy %s (%v) to %s each.", what, term.Size(&bytes), english.Count(added, "more node"))
-	}
-}
-
 func printReplicas(v *admin.Replicas) error {
 	term.Printf("The default number of replicas is %d.\n", v.Replicas)
 	if v.Replicas > 1 && v.Nodes == 1 {
@@ -187,7 +150,7 @@ func printReplicas(v *admin.Replicas) error {
 	if err := t.End(""); err != nil {
 		return err
 	}
-	if explicit, _ := listSubjects(v, func(s *replicas.Counts) int { return s.Explicit }); explicit != "" {
+	if explicit, _ := v.ListSubjects(func(s *replicas.Counts) int { return s.Explicit }); explicit != "" {
 		term.Printf("\nExplicitly configured with one replica: %s (see trine status --at-risk).\n", explicit)
 	}
 	return nil

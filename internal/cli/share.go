@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/interop"
 )
@@ -30,20 +31,19 @@ func (c *client) shareCommand() *cobra.Command {
 		Example: "  trine stream share kafka/orders --with amqp,rocketmq\n" +
 			"  trine stream share kafka/orders.eu --with rocketmq=orders_eu",
 		Args: term.OneArg(ownedName, "kafka/orders --with amqp"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if len(with) == 0 {
-				return errors.New("--with is required (use " + interop.Words(interop.Names(), "or") + ")")
-			}
-			var ask admin.Share
-			for _, w := range with {
-				ask.With = append(ask.With, strings.Replace(w, "=", "/", 1))
-			}
-			var all []admin.Shared
-			if err := c.Call("POST", "shared", url.Values{"name": {args[0]}}, ask, &all); err != nil {
-				return err
-			}
-			return listShared(all)
-		},
+	}
+	ch := c.Changer(cmd, 0)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if len(with) == 0 {
+			return errors.New("--with is required (use " + interop.Words(interop.Names(), "or") + ")")
+		}
+		var ask admin.Share
+		for _, w := range with {
+			ask.With = append(ask.With, strings.Replace(w, "=", "/", 1))
+		}
+		var all []admin.Shared
+		return ch.Run(func(io.Writer) { _ = listShared(all) },
+			remote.Request{Method: "POST", Path: "shared", Query: url.Values{"name": args}, Body: ask, Result: &all})
 	}
 	cmd.Flags().StringSliceVar(&with, "with", nil, "protocols to share with ("+strings.Join(interop.Names(), ", ")+"); append =NAME to use another name")
 	return cmd
@@ -67,24 +67,17 @@ func (c *client) unshareCommand() *cobra.Command {
 		Short:   "Stop sharing a topic or stream queue",
 		Example: "  trine stream unshare kafka/orders --with amqp",
 		Args:    term.OneArg(ownedName, "kafka/orders"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			var before, after []admin.Shared
-			if err := c.Call("GET", "shared", url.Values{"name": {args[0]}}, nil, &before); err != nil {
-				return err
-			}
-			if err := c.Call("DELETE", "shared", url.Values{"name": {args[0]}, "with": with}, nil, &after); err != nil {
-				return err
-			}
+	}
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return ch.Run(func(w io.Writer) {
 			var stopped []string
-			for _, s := range before {
-				if !slices.ContainsFunc(after, func(kept admin.Shared) bool { return kept.With == s.With }) {
-					protocol, _, _ := strings.Cut(s.With, "/")
-					stopped = append(stopped, protocol)
-				}
+			for _, change := range ch.Plan.Changes {
+				protocol, _, _ := strings.Cut(change.Name, "/")
+				stopped = append(stopped, protocol)
 			}
-			term.Printf("Stopped sharing %q with %s.\n", args[0], cmp.Or(strings.Join(stopped, " and "), "other protocols"))
-			return nil
-		},
+			fmt.Fprintf(w, "Stopped sharing %q with %s.\n", args[0], cmp.Or(strings.Join(stopped, " and "), "other protocols"))
+		}, remote.Request{Method: "DELETE", Path: "shared", Query: url.Values{"name": args, "with": with}})
 	}
 	cmd.Flags().StringSliceVar(&with, "with", nil, "protocols to stop sharing with: "+strings.Join(interop.Names(), ", ")+" (default: all)")
 	return cmd

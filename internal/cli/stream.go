@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net/url"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/admin/health"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 )
@@ -30,9 +32,10 @@ func StreamCommand() *cobra.Command {
 func (c *client) listCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "list [PREFIX]",
-		Short: "List queues and partitions with their replication state",
-		Args:  cobra.MaximumNArgs(1),
+		Use:     "list [PREFIX]",
+		Aliases: []string{"ls"},
+		Short:   "List queues and partitions with their replication state",
+		Args:    cobra.MaximumNArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error {
 			prefix := strings.Join(args, "")
 			var all []health.Stream
@@ -86,14 +89,6 @@ func list(all []health.Stream) error {
 	return t.End("")
 }
 
-// shown prints a stream that was just changed: as it is now, which may be on its way.
-func shown(s *health.Stream, asJSON bool) error {
-	if asJSON {
-		return term.PrintJSON(s)
-	}
-	return list([]health.Stream{*s})
-}
-
 func (c *client) describeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "describe NAME",
@@ -111,8 +106,7 @@ func (c *client) describeCommand() *cobra.Command {
 }
 
 func (c *client) alterCommand() *cobra.Command {
-	var ch admin.Change
-	var asJSON bool
+	var change admin.Change
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
 		Short: "Change the replication settings of a queue or partition",
@@ -127,56 +121,63 @@ func (c *client) alterCommand() *cobra.Command {
 			"The cluster's default number of replicas does not replace any other mode that you choose here.",
 		Example: "  trine stream alter kafka/greetings/0 --mode majority --replicas 3",
 		Args:    term.OneArg("a name from trine stream list", "kafka/greetings/0 --mode majority"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if ch == (admin.Change{}) {
-				return errors.New("no changes specified; use --mode, --replicas, --min-in-sync, --min-zones or --flush")
-			}
-			var s health.Stream
-			if err := c.Call("PATCH", "streams", url.Values{"name": {args[0]}}, ch, &s); err != nil {
-				return err
-			}
-			if ch.Mode == "default" && !asJSON { // the cluster applies it later, so s may still have the old policy
-				term.Printf("Reset %q to its default replication settings. They are applied in the background.\n"+
-					"To see the current settings: trine stream list %s\n", s.Name, s.Name)
-				return nil
-			}
-			return shown(&s, asJSON)
-		},
 	}
-	cmd.Flags().StringVar(&ch.Mode, "mode", "", "replication mode: single, mirror, majority, insync, primary, pair or default")
-	cmd.Flags().IntVar(&ch.Copies, "replicas", 0, "replication factor")
-	cmd.Flags().IntVar(&ch.MinInSync, "min-in-sync", 0, "minimum number of in-sync replicas")
-	cmd.Flags().IntVar(&ch.MinZones, "min-zones", 0, "number of zones that must store a write before it is acknowledged (1: no minimum)")
-	cmd.Flags().StringVar(&ch.Flush, "flush", "", "flush policy: each (flush writes before acknowledging them; "+
+	ch := c.Changer(cmd, remote.Destroys)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		for _, name := range []string{"replicas", "min-in-sync", "min-zones"} {
+			if n, _ := cmd.Flags().GetInt(name); n < 1 && cmd.Flags().Changed(name) {
+				return fmt.Errorf("invalid --%s %d: the minimum is 1", name, n)
+			}
+		}
+		if change == (admin.Change{}) {
+			return errors.New("no changes specified; use --mode, --replicas, --min-in-sync, --min-zones or --flush")
+		}
+		var s health.Stream
+		ch.Output = &s
+		return ch.Run(func(w io.Writer) {
+			if change.Mode != "default" {
+				_ = list([]health.Stream{s})
+				return
+			}
+			fmt.Fprintf(w, "Reset %q to its default replication settings. They are applied in the background.\n"+
+				"To see the current settings: trine stream list %s\n", s.Name, s.Name)
+		}, remote.Request{Method: "PATCH", Path: "streams", Query: url.Values{"name": args}, Body: change, Result: &s})
+	}
+	cmd.Flags().StringVar(&change.Mode, "mode", "", "replication mode: single, mirror, majority, insync, primary, pair or default")
+	cmd.Flags().IntVar(&change.Copies, "replicas", 0, "replication factor")
+	cmd.Flags().IntVar(&change.MinInSync, "min-in-sync", 0, "minimum number of in-sync replicas")
+	cmd.Flags().IntVar(&change.MinZones, "min-zones", 0, "number of zones that must store a write before it is acknowledged (1: no minimum)")
+	cmd.Flags().StringVar(&change.Flush, "flush", "", "flush policy: each (flush writes before acknowledging them; "+
 		"by default, Kafka's acks=0 and acks=1 do not require that) or lazy")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	_ = cmd.RegisterFlagCompletionFunc("mode", cobra.FixedCompletions(
+		[]string{"single", "mirror", "majority", "insync", "primary", "pair", "default"}, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
 func (c *client) moveCommand() *cobra.Command {
 	var nodes []int32
-	var asJSON bool
 	cmd := &cobra.Command{
-		Use:     "move NAME --to 2,3,1",
-		Short:   "Move the replicas of a queue or partition to other nodes",
+		Use:   "move NAME --to 2,3,1",
+		Short: "Move the replicas of a queue or partition to other nodes",
+		Long: "Move the replicas of a queue or partition to other nodes. The number of nodes becomes the replication factor,\n" +
+			"so list all of them, even to change only the leader.",
 		Example: "  trine stream move kafka/greetings/0 --to 2,3,1",
 		Args:    term.OneArg("a name from trine stream list", "kafka/greetings/0 --to 2,3,1"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if len(nodes) == 0 {
-				return errors.New("--to is required; list the target nodes with the preferred leader first, for example --to 2,3,1")
-			}
-			var m admin.Move
-			for _, n := range nodes {
-				m.Nodes = append(m.Nodes, core.NodeID(n))
-			}
-			var s health.Stream
-			if err := c.Call("POST", "move", url.Values{"name": {args[0]}}, m, &s); err != nil {
-				return err
-			}
-			return shown(&s, asJSON)
-		},
+	}
+	ch := c.Changer(cmd, remote.Destroys)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if len(nodes) == 0 {
+			return errors.New("--to is required; list the target nodes with the preferred leader first, for example --to 2,3,1")
+		}
+		var m admin.Move
+		for _, n := range nodes {
+			m.Nodes = append(m.Nodes, core.NodeID(n))
+		}
+		var s health.Stream
+		ch.Output = &s
+		return ch.Run(func(io.Writer) { _ = list([]health.Stream{s}) },
+			remote.Request{Method: "POST", Path: "move", Query: url.Values{"name": args}, Body: m, Result: &s})
 	}
 	cmd.Flags().Int32SliceVar(&nodes, "to", nil, "IDs of the target nodes, preferred leader first")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }

@@ -22,6 +22,7 @@ func TestAlterToTheDefaultModeDoesNotPrintTheOldPolicy(t *testing.T) {
 		var out strings.Builder
 		term.Stdout = &out
 		cmd := StreamCommand()
+		cmd.SetOut(&out)
 		cmd.SetArgs([]string{"alter", "kafka/t/0", "--mode", mode, "--http", server.URL})
 		if err := cmd.Execute(); err != nil {
 			t.Fatal(err)

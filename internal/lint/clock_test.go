@@ -13,7 +13,7 @@ const clusterTimePackages = "admin/... backup/... protocol/... service/... stand
 
 // systemClockUsers are the functions in those packages that may read the system clock, with the reason.
 var systemClockUsers = map[string]string{
-	"admin.AuditWarnings":                       "the CLI calls it too, and it only warns",
+	"admin.Warnings":                            "the CLI calls it too, and it only warns",
 	"front/audit.Now":                           "records before the node has started",
 	"service/auth.TokenTime":                    "a second opinion while the cluster time is in doubt",
 	"service/tier/s3.refresh":                   "S3 requests are signed with the system clock",

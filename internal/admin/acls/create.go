@@ -12,6 +12,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/service/auth"
+	"trine/internal/service/operation"
 )
 
 // rulesMax bounds the rules that one request creates, and the permissions that one request checks.
@@ -36,8 +37,8 @@ func RefuseDirectoryUsers(g *auth.Gate, s *Selector) error {
 	return nil
 }
 
-// Create stores a rule for each combination of user, resource, operation and host, all or none of them.
-func Create(ctx context.Context, c front.Cluster, rules *auth.Snapshot, s *Selector) (*Created, error) {
+// PlanCreate stores a rule for each combination of user, resource, operation and host, all or none of them.
+func PlanCreate(c front.Cluster, rules *auth.Snapshot, s *Selector) (*operation.Op[Created], error) {
 	requested, err := s.expand()
 	if err != nil {
 		return nil, err
@@ -46,29 +47,66 @@ func Create(ctx context.Context, c front.Cluster, rules *auth.Snapshot, s *Selec
 	for _, a := range rules.ACLs() {
 		existing[a.ID] = true
 	}
-	result := &Created{Warnings: s.warnings(rules)}
-	var changes []core.Change
+	op := &operation.Op[Created]{Result: Created{Warnings: s.warnings(rules)}}
+	var added []auth.ACL
 	for _, rule := range requested {
 		a, _ := auth.ACLOf(rule)
-		if slices.ContainsFunc(result.Items, func(b auth.ACL) bool { return b.ID == a.ID }) {
+		if slices.ContainsFunc(op.Result.Items, func(b auth.ACL) bool { return b.ID == a.ID }) {
 			continue
 		}
-		result.Items = append(result.Items, a)
-		if existing[a.ID] {
-			continue
+		if op.Result.Items = append(op.Result.Items, a); !existing[a.ID] {
+			added = append(added, a)
 		}
-		change, err := auth.PutACL(rule)
-		if err != nil {
-			return nil, invalid("%s", events.Why(err))
-		}
-		changes = append(changes, change)
 	}
-	result.Created = len(changes)
-	return result, apply(ctx, c, changes)
+	op.Result.Created = len(added)
+	for _, warning := range op.Result.Warnings {
+		op.Warn("%s", warning)
+	}
+	return op, addStep(&op.Steps, c, operation.Create, added)
 }
 
-func apply(ctx context.Context, c front.Cluster, changes []core.Change) error {
-	return front.AwaitUpdate(ctx, c, front.Applying(changes...))
+// addStep adds one transaction that creates or deletes rules.
+func addStep(steps *operation.Steps, c front.Cluster, action operation.Action, rules []auth.ACL) error {
+	var stored []core.Change
+	var changes []operation.Change
+	for i := range rules {
+		a := &rules[i]
+		change := operation.Change{Action: action, Kind: "access rule", Name: a.ID}
+		verb := "Delete"
+		if action == operation.Create {
+			put, err := auth.PutACL(a.Rule)
+			if err != nil {
+				return invalid("%s", events.Why(err))
+			}
+			verb, stored = "Create", append(stored, put)
+		} else {
+			stored = append(stored, a.Remove()...)
+		}
+		if (action == operation.Create) == (a.Effect == auth.Allow) {
+			change.Widens = []string{fmt.Sprintf("user %q: %s", a.User, permission(a))}
+		}
+		change.Text = fmt.Sprintf("%s the rule: %s user %q %s", verb, a.Effect, a.User, permission(a))
+		changes = append(changes, change)
+	}
+	steps.Add(func(ctx context.Context) error { return front.AwaitUpdate(ctx, c, front.Applying(stored...)) }, changes...)
+	return nil
+}
+
+// permission describes what a rule is about, as in `write on topic prefix "orders" from 10.0.0.0/8`.
+func permission(a *auth.ACL) string {
+	text := a.Operation + " on " + a.ResourceType
+	switch {
+	case a.Pattern == auth.Prefix:
+		text += fmt.Sprintf(" prefix %q", a.Name)
+	case a.Pattern != auth.Any:
+		text += fmt.Sprintf(" %q", a.Name)
+	case a.ResourceType != auth.Cluster.ACLName():
+		text += " *"
+	}
+	if a.Host != auth.Wildcard {
+		text += " from " + a.Host
+	}
+	return text
 }
 
 // expand returns the rules that s describes.

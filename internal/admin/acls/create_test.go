@@ -12,7 +12,20 @@ import (
 
 func create(t *testing.T, c *authtest.Cluster, query string) (*Created, error) {
 	t.Helper()
-	return Create(t.Context(), c, c.Gate.Snapshot(), selector(t, query))
+	op, err := PlanCreate(c, c.Gate.Snapshot(), selector(t, query))
+	if err != nil {
+		return nil, err
+	}
+	return &op.Result, op.Apply(t.Context())
+}
+
+func remove(t *testing.T, c *authtest.Cluster, query string) (*Rules, error) {
+	t.Helper()
+	op, err := PlanDelete(c, c.Gate.Snapshot(), selector(t, query))
+	if err != nil {
+		return nil, err
+	}
+	return op.Result, op.Apply(t.Context())
 }
 
 // repeated returns a parameter with n different values.

@@ -1,13 +1,12 @@
 package acls
 
 import (
-	"context"
 	"slices"
 	"strings"
 
-	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/service/auth"
+	"trine/internal/service/operation"
 )
 
 // Rules is the response to a request that lists or deletes rules.
@@ -30,8 +29,8 @@ func List(rules *auth.Snapshot, s *Selector, inherited bool) (*Rules, error) {
 	return &Rules{slices.DeleteFunc(rules.ACLs(), func(a auth.ACL) bool { return !f.matches(&a) })}, nil
 }
 
-// Delete deletes the rules that match s, and returns them. It requires a user, a resource or an ID.
-func Delete(ctx context.Context, c front.Cluster, rules *auth.Snapshot, s *Selector) (*Rules, error) {
+// PlanDelete deletes the rules that match s, and returns them. It requires a user, a resource or an ID.
+func PlanDelete(c front.Cluster, rules *auth.Snapshot, s *Selector) (*operation.Op[*Rules], error) {
 	if err := s.RequireSubject(); err != nil {
 		return nil, err
 	}
@@ -39,11 +38,8 @@ func Delete(ctx context.Context, c front.Cluster, rules *auth.Snapshot, s *Selec
 	if err != nil {
 		return nil, err
 	}
-	var changes []core.Change
-	for i := range found.Items {
-		changes = append(changes, found.Items[i].Remove()...)
-	}
-	return found, apply(ctx, c, changes)
+	op := &operation.Op[*Rules]{Result: found}
+	return op, addStep(&op.Steps, c, operation.Delete, found.Items)
 }
 
 // RequireSubject returns an error if s is too broad to select rules for deletion.

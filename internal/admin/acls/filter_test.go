@@ -78,7 +78,7 @@ func TestSelectorListsAndDeletesTheMatchingRules(t *testing.T) {
 			want, _ := rulesLabeled(labels)
 			c.ExpectACLs([]any{row.query, inherited}, listed.Items, want...)
 		}
-		deleted, err := Delete(t.Context(), c, c.Gate.Snapshot(), selector(t, row.query))
+		deleted, err := remove(t, c, row.query)
 		if err != nil || len(c.Puts) != min(len(row.exact), 1) {
 			t.Fatalf("%s: got %v after %d changes", row.query, err, len(c.Puts))
 		}
@@ -97,7 +97,7 @@ func TestRuleIsDeletedByItsID(t *testing.T) {
 	}
 	c.NextPutErrs = []error{errors.ErrUnsupported}
 	for _, want := range []error{errors.ErrUnsupported, nil} {
-		if _, err := Delete(t.Context(), c, c.Gate.Snapshot(), selector(t, "id="+listed.Items[0].ID)); !errors.Is(err, want) {
+		if _, err := remove(t, c, "id="+listed.Items[0].ID); !errors.Is(err, want) {
 			t.Errorf("got %v, want %v", err, want)
 		}
 	}
@@ -116,7 +116,7 @@ func TestInvalidOrBroadSelectorDeletesNothing(t *testing.T) {
 		"user=ann host=localhost":            `invalid host "localhost"`,
 		"user=ann operation=consume":         `unknown operation "consume"`,
 	} {
-		_, err := Delete(t.Context(), c, c.Gate.Snapshot(), selector(t, query))
+		_, err := remove(t, c, query)
 		expectInvalid(t, query, err, want)
 	}
 	c.ExpectRules("invalid selectors", storedRules['r'])

@@ -32,9 +32,10 @@ func names(ops []auth.Op) (all []string) {
 }
 
 // parseOperation also accepts Kafka's spellings, such as DescribeConfigs and DESCRIBE_CONFIGS.
-func parseOperation(name string) (auth.Op, error) {
+// more lists further operations that are valid.
+func parseOperation(name string, more ...auth.Op) (auth.Op, error) {
 	joined := strings.NewReplacer("-", "", "_", "").Replace(name)
-	for _, op := range append([]auth.Op{everyOp}, supported[auth.Cluster]...) {
+	for _, op := range slices.Concat([]auth.Op{everyOp}, supported[auth.Cluster], more) {
 		if strings.EqualFold(joined, string(op)) {
 			return op, nil
 		}

@@ -4,99 +4,41 @@ import (
 	"maps"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"trine/internal/core"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 )
 
 // Selector names users, resources and operations. It is the body of a request that creates rules, and the query
 // string of the other requests.
 type Selector struct {
-	Effect auth.Effect `json:"effect,omitempty"`
-	Users  []string    `json:"user,omitempty"`
-	Hosts  []string    `json:"host,omitempty"`
+	Effect auth.Effect `json:"effect,omitempty" query:"effect" doc:"allow or deny"`
+	Users  []string    `json:"user,omitempty" query:"user"`
+	Hosts  []string    `json:"host,omitempty" query:"host" doc:"addresses or networks of clients; the default is any"`
 
-	Topics           []string `json:"topic,omitempty"`
-	Groups           []string `json:"group,omitempty"`
-	TransactionalIDs []string `json:"transactional_id,omitempty"`
-	Cluster          bool     `json:"cluster,omitempty"`
-	Literal          bool     `json:"literal,omitempty"` // a trailing "*" is part of the name
+	Topics           []string `json:"topic,omitempty" query:"topic" empty:"ok" doc:"a trailing * makes a name a prefix"`
+	Groups           []string `json:"group,omitempty" query:"group" empty:"ok"`
+	TransactionalIDs []string `json:"transactional_id,omitempty" query:"transactional_id" empty:"ok"`
+	Cluster          bool     `json:"cluster,omitempty" query:"cluster"`
+	Literal          bool     `json:"literal,omitempty" query:"literal" doc:"a trailing * is part of the name"`
 
-	Operations []string `json:"operation,omitempty"`
-	Producer   bool     `json:"producer,omitempty"`
-	Consumer   bool     `json:"consumer,omitempty"`
+	Operations []string `json:"operation,omitempty" query:"operation"`
+	Producer   bool     `json:"producer,omitempty" query:"producer" doc:"the operations of a producer"`
+	Consumer   bool     `json:"consumer,omitempty" query:"consumer" doc:"the operations of a consumer"`
 
-	// For List and Delete only.
-	IDs           []string `json:"-"`
-	ResourceTypes []string `json:"-"`
+	IDs           []string `json:"-" query:"id" doc:"only to list and delete"`
+	ResourceTypes []string `json:"-" query:"resource_type" doc:"only to list and delete"`
 
-	// For Check only.
-	VHost     string   `json:"-"`
-	Queues    []string `json:"-"`
-	Exchanges []string `json:"-"`
-	OAuth     bool     `json:"-"` // check a token with the name instead of the local user
-}
-
-// parameters returns pointers to the fields by their names in a query string.
-func (s *Selector) parameters() map[string]any {
-	return map[string]any{"effect": (*string)(&s.Effect), "user": &s.Users, "host": &s.Hosts, "topic": &s.Topics,
-		"group": &s.Groups, "transactional_id": &s.TransactionalIDs, "cluster": &s.Cluster, "literal": &s.Literal,
-		"operation": &s.Operations, "producer": &s.Producer, "consumer": &s.Consumer, "id": &s.IDs,
-		"resource_type": &s.ResourceTypes, "vhost": &s.VHost, "queue": &s.Queues, "exchange": &s.Exchanges,
-		"oauth": &s.OAuth}
+	VHost     string   `json:"-" query:"vhost" doc:"only to check"`
+	Queues    []string `json:"-" query:"queue" doc:"only to check"`
+	Exchanges []string `json:"-" query:"exchange" doc:"only to check"`
+	OAuth     bool     `json:"-" query:"oauth" doc:"only to check: a token with the name, instead of the local user"`
 }
 
 // Query returns s as a query string.
-func (s *Selector) Query() url.Values {
-	q := url.Values{}
-	for name, field := range s.parameters() {
-		switch v := field.(type) {
-		case *[]string:
-			if len(*v) > 0 {
-				q[name] = *v
-			}
-		case *string:
-			if *v != "" {
-				q.Set(name, *v)
-			}
-		case *bool:
-			if *v {
-				q.Set(name, "true")
-			}
-		}
-	}
-	return q
-}
-
-// ParseQuery is the inverse of Query. It rejects what it does not understand, because a misspelled filter would
-// otherwise delete more rules than intended.
-func ParseQuery(query string) (*Selector, error) {
-	q, err := url.ParseQuery(query)
-	if err != nil {
-		return nil, invalid("invalid query string: %v", err)
-	}
-	s := &Selector{}
-	fields := s.parameters()
-	for _, name := range slices.Sorted(maps.Keys(q)) {
-		switch v := fields[name].(type) {
-		case *[]string:
-			*v = q[name]
-		case *string:
-			if *v = q.Get(name); *v == "" {
-				return nil, invalid("%s must not be empty", name)
-			}
-		case *bool:
-			if *v, err = strconv.ParseBool(q.Get(name)); err != nil {
-				return nil, invalid("invalid %s %q (use true or false)", name, q.Get(name))
-			}
-		default:
-			return nil, invalid("unknown parameter %q", name)
-		}
-	}
-	return s, nil
-}
+func (s *Selector) Query() url.Values { return httpjson.EncodeQuery(s) }
 
 func invalid(format string, args ...any) error {
 	return core.Fail("access rules", core.Invalid, format, args...)

@@ -7,12 +7,18 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/service/auth"
+	"trine/internal/service/httpjson"
 )
+
+func parseQuery(query string) (*Selector, error) {
+	s := new(Selector)
+	return s, httpjson.DecodeQuery(query, s)
+}
 
 // selector parses a query string in which spaces separate the parameters.
 func selector(t *testing.T, query string) *Selector {
 	t.Helper()
-	s, err := ParseQuery(strings.ReplaceAll(query, " ", "&"))
+	s, err := parseQuery(strings.ReplaceAll(query, " ", "&"))
 	if err != nil {
 		t.Fatalf("%s: %v", query, err)
 	}
@@ -50,20 +56,8 @@ func TestEveryFieldOfASelectorSurvivesItsQueryString(t *testing.T) {
 			v.Set(reflect.ValueOf([]string{"a&b", "c*"}))
 		}
 		q := want.Query()
-		if got, err := ParseQuery(q.Encode()); err != nil || len(q) != 1 || !reflect.DeepEqual(got, want) {
+		if got, err := parseQuery(q.Encode()); err != nil || len(q) != 1 || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %v is parsed as %+v and %v", field.Name, q, got, err)
 		}
-	}
-}
-
-func TestInvalidQueryStringIsRejected(t *testing.T) {
-	for query, want := range map[string]string{
-		"user=ann&topic=%zz": "invalid query string",
-		"user=ann&topics=t":  `unknown parameter "topics"`,
-		"effect=":            "effect must not be empty",
-		"cluster=maybe":      `invalid cluster "maybe"`,
-	} {
-		_, err := ParseQuery(query)
-		expectInvalid(t, query, err, want)
 	}
 }

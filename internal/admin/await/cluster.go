@@ -27,6 +27,11 @@ func Operate(ctx context.Context, m front.Members, op core.Operation) error {
 	return front.AwaitDone(ctx, func(done func(error)) { m.Operate(op, done) })
 }
 
+// Try returns the error with which the cluster metadata would refuse a change.
+func Try(ctx context.Context, m front.Members, t core.Trial) error {
+	return front.AwaitDone(ctx, func(done func(error)) { m.Try(t, done) })
+}
+
 // syncWait is how long a status request waits for the latest metadata before it asks the other nodes.
 const syncWait = 200 * time.Millisecond
 

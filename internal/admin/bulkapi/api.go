@@ -59,8 +59,8 @@ func (a *API) protocol(t *bulk.Target) (bulk.Protocol, error) {
 }
 
 // authorize returns an error, and records the refusal, unless the caller has all the given permissions.
-func (a *API) authorize(r *http.Request, v *monitor.Viewer, needs ...auth.Need) error {
+func (a *API) authorize(r *request, v *monitor.Viewer, needs ...auth.Need) error {
 	err := a.o.Gate.Check(v.Principal, needs...)
-	auth.RecordDenial(r, err)
+	auth.RecordDenial(r.Request, err)
 	return err
 }

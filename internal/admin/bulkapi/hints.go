@@ -3,7 +3,6 @@ package bulkapi
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -16,8 +15,8 @@ import (
 // targetNotFound returns the error for a name that the caller does not see in any of the protocols. It has one line
 // for each likely cause. The error and the recorded refusals depend only on the access rules and on what the caller
 // sees, so they do not reveal whether a hidden queue or topic exists.
-func (a *API) targetNotFound(r *http.Request, v *monitor.Viewer, op auth.Op, protocols []string) error {
-	name, vhost := r.URL.Query().Get("name"), r.URL.Query().Get("vhost")
+func (a *API) targetNotFound(r *request, v *monitor.Viewer, op auth.Op, protocols []string) error {
+	name, vhost := r.Name, r.VHost
 	hints := a.otherNames(v, protocols, vhost, name)
 	for _, text := range protocols {
 		p, kind := interop.Protocol(text), "topic"
@@ -32,7 +31,7 @@ func (a *API) targetNotFound(r *http.Request, v *monitor.Viewer, op auth.Op, pro
 		}
 		if hint := fmt.Sprintf("if the %s exists, access is denied: %s", kind, d.Message()); !slices.Contains(hints, hint) {
 			hints = append(hints, hint)
-			auth.RecordDenial(r, d)
+			auth.RecordDenial(r.Request, d)
 		}
 	}
 	var err error = &core.Error{Op: "find queue or topic", Name: name, Kind: core.NotExist}

@@ -3,11 +3,11 @@ package bulkapi
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"math"
 	"net"
 	"net/http"
-	"strconv"
 	"time"
 
 	"trine/internal/admin/await"
@@ -24,25 +24,22 @@ import (
 // stepBytesMax is the length limit of a line in the request body of a subscription.
 const stepBytesMax = 1 << 10
 
-// FullDuplex lets a handler respond while the client is still sending the request body.
-func FullDuplex(h http.HandlerFunc) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		control := http.NewResponseController(w)
-		_ = control.EnableFullDuplex() // all of the node's HTTP servers support it
-		if r.ProtoMajor == 1 {
-			w.Header().Set("Connection", "close")
-		}
-		h(w, r)
-		_ = control.SetReadDeadline(time.Now()) // otherwise the server waits for the end of the request body
-	}
+// SubscribeQuery is the query of Subscribe.
+type SubscribeQuery struct {
+	Selection
+	Max        int  `query:"max" minimum:"1" doc:"the most messages to receive"`
+	Drain      bool `query:"drain" doc:"end when the queue is empty"`
+	Attributes bool `query:"attributes" doc:"include the attributes of each message"`
+	Get        bool `query:"get" doc:"take messages with basic.get; their attributes are the fields of RabbitMQ's management API"`
 }
 
 // Subscribe consumes from a queue for as long as the request lasts. When it ends, unacknowledged messages are requeued.
-func (a *API) Subscribe(v *monitor.Viewer, w http.ResponseWriter, r *http.Request) error {
+func (a *API) Subscribe(w http.ResponseWriter, call *httpjson.Request, q SubscribeQuery) error {
+	r, v := a.open(call, q.Selection)
 	if err := a.o.CheckWritable("consume from queue"); err != nil {
 		return err
 	}
-	sub, err := a.openSubscription(v, r)
+	sub, err := a.openSubscription(v, r, q)
 	if err != nil {
 		return err
 	}
@@ -51,7 +48,7 @@ func (a *API) Subscribe(v *monitor.Viewer, w http.ResponseWriter, r *http.Reques
 	authorized, revoke := context.WithCancelCause(a.running)
 	defer revoke(nil)
 	defer a.o.Subscribers.add(sub, revoke)()
-	go a.watchAccess(r.Clone(authorized), revoke)
+	go a.watchAccess(&request{r.Clone(authorized), r.Selection}, revoke)
 	defer interruptReads(authorized, w)()
 	lines := bufio.NewScanner(r.Body)
 	lines.Buffer(nil, stepBytesMax)
@@ -74,7 +71,7 @@ func (a *API) Subscribe(v *monitor.Viewer, w http.ResponseWriter, r *http.Reques
 const accessCheckInterval = 2 * time.Second
 
 // watchAccess calls revoke when the subscriber may no longer consume. It returns when the request's context ends.
-func (a *API) watchAccess(r *http.Request, revoke context.CancelCauseFunc) {
+func (a *API) watchAccess(r *request, revoke context.CancelCauseFunc) {
 	for ctxtime.Sleep(r.Context(), accessCheckInterval) == nil {
 		if err := a.reauthorize(r); core.KindOf(err) == core.Denied || core.KindOf(err) == core.NotExist {
 			revoke(err) // NotExist: the queue is no longer visible to the user
@@ -84,8 +81,8 @@ func (a *API) watchAccess(r *http.Request, revoke context.CancelCauseFunc) {
 }
 
 // reauthorize returns an error if the subscriber was deleted or has lost its permission, or if its token has expired.
-func (a *API) reauthorize(r *http.Request) error {
-	v, err := a.o.Authenticate(r)
+func (a *API) reauthorize(r *request) error {
+	v, err := a.o.Authenticate(r.Request)
 	if err == nil {
 		_, err = a.authorizedTarget(r, v, auth.Read)
 	}
@@ -106,7 +103,7 @@ func interruptReads(ctx context.Context, w http.ResponseWriter) (stop func()) {
 	}
 }
 
-func (a *API) openSubscription(v *monitor.Viewer, r *http.Request) (bulk.Subscription, error) {
+func (a *API) openSubscription(v *monitor.Viewer, r *request, q SubscribeQuery) (bulk.Subscription, error) {
 	t, err := a.authorizedTarget(r, v, auth.Read)
 	if err != nil {
 		return nil, err
@@ -119,20 +116,14 @@ func (a *API) openSubscription(v *monitor.Viewer, r *http.Request) (bulk.Subscri
 	if !ok || t.Kind != bulk.Queue {
 		return nil, &core.Error{Op: "subscribe to", Name: t.Name, Kind: core.Invalid, Detail: "a " + t.Kind + " is read with seek and fetch"}
 	}
-	q := r.URL.Query()
-	o := bulk.SubscribeOptions{Max: math.MaxInt, Drain: q.Get("drain") == "1", Attributes: q.Get("attributes") == "1", Get: q.Get("get") == "1"}
+	o := bulk.SubscribeOptions{Max: cmp.Or(q.Max, math.MaxInt), Drain: q.Drain, Attributes: q.Attributes, Get: q.Get}
 	if t.Streams[0].Queue.AutoDelete && !o.Get {
 		return nil, &core.Error{Op: "consume from queue", Name: t.Name, Kind: core.Invalid, Detail: "it is an auto-delete queue, " +
 			"which is deleted with its messages when its last consumer exits; use trine consume --peek or trine queue get --take"}
 	}
-	if q.Has("max") {
-		if o.Max, err = strconv.Atoi(q.Get("max")); err != nil || o.Max < 1 {
-			return nil, core.Fail("subscribe", core.Invalid, "max %q is not a positive integer", q.Get("max"))
-		}
-	}
 	ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 	defer cancel()
-	client := auth.InfoOf(r)
+	client := auth.InfoOf(r.Request)
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
 		client.Local = local
 	}
@@ -141,7 +132,7 @@ func (a *API) openSubscription(v *monitor.Viewer, r *http.Request) (bulk.Subscri
 
 // serveStep responds to one line of the request body. It returns the size of the batch, and whether the subscription
 // continues.
-func (a *API) serveStep(w http.ResponseWriter, r *http.Request, sub bulk.Subscription, line []byte, bytesMax int) (int, bool) {
+func (a *API) serveStep(w http.ResponseWriter, r *request, sub bulk.Subscription, line []byte, bytesMax int) (int, bool) {
 	batch := takeBatch(bytesMax)
 	defer putBatch(batch)
 	header, err := a.step(r, sub, line, batch)
@@ -155,7 +146,7 @@ func (a *API) serveStep(w http.ResponseWriter, r *http.Request, sub bulk.Subscri
 	return len(batch.Data), writeFrame(w, header, batch) == nil
 }
 
-func (a *API) step(r *http.Request, sub bulk.Subscription, line []byte, batch *bulk.Batch) (bulk.Delivered, error) {
+func (a *API) step(r *request, sub bulk.Subscription, line []byte, batch *bulk.Batch) (bulk.Delivered, error) {
 	var step bulk.Step
 	if err := httpjson.Decode(bytes.NewReader(line), &step); err != nil {
 		return bulk.Delivered{}, err

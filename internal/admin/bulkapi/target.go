@@ -4,33 +4,50 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/interop"
 	"trine/internal/service/auth"
 	"trine/internal/service/bulk"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 )
 
-// target returns the queue or topic that the parameters name, protocol and vhost select. The protocol can be
-// omitted if the name is unique. The operation only selects the remedy in an error; see authorizedTarget.
-func (a *API) target(r *http.Request, v *monitor.Viewer, op auth.Op) (*bulk.Target, error) {
-	q := r.URL.Query()
-	name, protocols := q.Get("name"), interop.Names()
-	if p := q.Get("protocol"); p != "" {
-		if !slices.Contains(protocols, p) {
-			return nil, core.Fail("find queue or topic", core.Invalid, "unknown protocol %q (use %s)", p, interop.Words(protocols, "or"))
-		}
-		protocols = []string{p}
+// Selection names the queue, topic or exchange of a request.
+type Selection struct {
+	Name        string `query:"name" doc:"a queue or topic"`
+	Protocol    string `query:"protocol" enum:"amqp,kafka,rocketmq" doc:"needed if several protocols have the name"`
+	VHost       string `query:"vhost"`
+	Exchange    string `query:"exchange" doc:"an exchange to produce to, instead of name"`
+	HeaderTypes bool   `query:"header_types" doc:"include header_types in the attributes"`
+}
+
+// request is an authenticated request with its selection.
+type request struct {
+	*http.Request
+	Selection
+}
+
+func (a *API) open(r *httpjson.Request, q Selection) (*request, *monitor.Viewer) {
+	return &request{r.Request, q}, monitor.ViewerOf(a.o.Gate, r.Caller)
+}
+
+// target returns the selected queue or topic. The operation only selects the remedy in an error; see authorizedTarget.
+func (a *API) target(r *request, v *monitor.Viewer, op auth.Op) (*bulk.Target, error) {
+	name, protocols := r.Name, interop.Names()
+	if name == "" {
+		return nil, core.Fail("find queue or topic", core.Invalid, "the parameter name is required")
 	}
-	found := a.findTargets(v, protocols, q.Get("vhost"), name)
+	if r.Protocol != "" {
+		protocols = []string{r.Protocol}
+	}
+	found := a.findTargets(v, protocols, r.VHost, name)
 	if len(found) == 0 {
 		if err := front.Agreed(r.Context(), a.o.Cluster); err != nil {
 			return nil, err
 		}
-		found = a.findTargets(v, protocols, q.Get("vhost"), name)
+		found = a.findTargets(v, protocols, r.VHost, name)
 	}
 	switch len(found) {
 	case 0:
@@ -85,12 +102,12 @@ func (a *API) sharedTarget(p interop.Protocol, vhost, name string) *bulk.Target 
 }
 
 // authorizedTarget is target for a caller who must be allowed to perform op.
-func (a *API) authorizedTarget(r *http.Request, v *monitor.Viewer, op auth.Op) (*bulk.Target, error) {
+func (a *API) authorizedTarget(r *request, v *monitor.Viewer, op auth.Op) (*bulk.Target, error) {
 	t, err := a.target(r, v, op)
 	if err != nil {
 		return nil, err
 	}
-	t.HeaderTypes = r.URL.Query().Get("header_types") == "1"
+	t.HeaderTypes = r.HeaderTypes
 	if t.Internal && op != auth.Read {
 		return nil, &core.Error{Op: "produce to", Name: t.Name, Kind: core.Denied, Detail: "internal queues and topics are read-only"}
 	}
@@ -101,7 +118,7 @@ func (a *API) authorizedTarget(r *http.Request, v *monitor.Viewer, op auth.Op) (
 }
 
 // authorizeGroup checks that the caller may read t as a consumer group.
-func (a *API) authorizeGroup(r *http.Request, v *monitor.Viewer, t *bulk.Target, group string) error {
+func (a *API) authorizeGroup(r *request, v *monitor.Viewer, t *bulk.Target, group string) error {
 	if t.Kind != bulk.Topic || group == "" {
 		return core.Fail("consume as group", core.Invalid, "a group name and a Kafka or RocketMQ topic are required")
 	}
@@ -115,13 +132,17 @@ func (a *API) authorizeGroup(r *http.Request, v *monitor.Viewer, t *bulk.Target,
 	return err
 }
 
+// TargetQuery is the query of DescribeTarget.
+type TargetQuery struct {
+	Selection
+	Operation auth.Op `query:"operation" enum:"read,write" doc:"the default is read"`
+}
+
 // DescribeTarget returns the queue, topic or exchange that the request names, with the size limit of a produce request.
-func (a *API) DescribeTarget(v *monitor.Viewer, r *http.Request) (any, error) {
+func (a *API) DescribeTarget(call *httpjson.Request, q TargetQuery) (*bulk.Target, error) {
+	r, v := a.open(call, q.Selection)
 	front.Refresh(r.Context(), a.o.Cluster) // without a quorum, the last known metadata is used
-	op := auth.Op(cmp.Or(r.URL.Query().Get("operation"), string(auth.Read)))
-	if op != auth.Read && op != auth.Write {
-		return nil, core.Fail("find queue or topic", core.Invalid, "invalid operation %q (use read or write)", op)
-	}
+	op := cmp.Or(q.Operation, auth.Read)
 	t, err := a.targetOrExchange(r, v, op, a.target)
 	if err != nil {
 		return nil, err
@@ -131,13 +152,12 @@ func (a *API) DescribeTarget(v *monitor.Viewer, r *http.Request) (any, error) {
 }
 
 // targetOrExchange returns the exchange in the request's parameters, or else the result of find.
-func (a *API) targetOrExchange(r *http.Request, v *monitor.Viewer, op auth.Op,
-	find func(*http.Request, *monitor.Viewer, auth.Op) (*bulk.Target, error)) (*bulk.Target, error) {
-	q := r.URL.Query()
-	if !q.Has("exchange") {
+func (a *API) targetOrExchange(r *request, v *monitor.Viewer, op auth.Op,
+	find func(*request, *monitor.Viewer, auth.Op) (*bulk.Target, error)) (*bulk.Target, error) {
+	if r.Exchange == "" {
 		return find(r, v, op)
 	}
-	t := &bulk.Target{Protocol: "amqp", Kind: bulk.Exchange, VHost: cmp.Or(q.Get("vhost"), "/"), Name: q.Get("exchange")}
+	t := &bulk.Target{Protocol: "amqp", Kind: bulk.Exchange, VHost: cmp.Or(r.VHost, "/"), Name: r.Exchange}
 	if !v.Sees(t.Protocol, t.VHost, t.Name) {
 		if d := a.visibilityDenial(v, op, t.Protocol, t.VHost, t.Name); d != nil {
 			return nil, d

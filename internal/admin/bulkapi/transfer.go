@@ -1,13 +1,11 @@
 package bulkapi
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"trine/internal/admin/await"
@@ -15,12 +13,24 @@ import (
 	"trine/internal/service/auth"
 	"trine/internal/service/bulk"
 	"trine/internal/service/httpjson"
-	"trine/internal/service/monitor"
 	"trine/internal/util/memory"
 )
 
+// ProduceQuery is the query of Produce.
+type ProduceQuery struct {
+	Selection
+	Sticky int32 `query:"sticky" minimum:"0" doc:"selects the partition for messages without a key"`
+}
+
+// FetchQuery is the query of Fetch.
+type FetchQuery struct {
+	Selection
+	Bytes int32 `query:"bytes" minimum:"0" doc:"the preferred size of the batch"`
+}
+
 // Produce stores the batch in the request body, and responds with the outcome of each message.
-func (a *API) Produce(v *monitor.Viewer, w http.ResponseWriter, r *http.Request) error {
+func (a *API) Produce(w http.ResponseWriter, call *httpjson.Request, q ProduceQuery) error {
+	r, v := a.open(call, q.Selection)
 	if err := a.o.CheckWritable("produce"); err != nil {
 		return err
 	}
@@ -35,11 +45,7 @@ func (a *API) Produce(v *monitor.Viewer, w http.ResponseWriter, r *http.Request)
 	if r.ContentLength < 1 || r.ContentLength > int64(a.o.RequestMax) {
 		return core.Fail("produce", core.Invalid, "the request must have a Content-Length of 1 to %d bytes", a.o.RequestMax)
 	}
-	sticky, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("sticky"), "0"), 10, 31)
-	if err != nil {
-		return core.Fail("produce", core.Invalid, "sticky must be a non-negative 32-bit integer")
-	}
-	t.Sticky = int(sticky)
+	t.Sticky = int(q.Sticky)
 	if err := a.o.Survey.Messages.CheckAvailable(t); err != nil { // unlike a basic.nack, this shows that nothing was stored
 		return err
 	}
@@ -48,15 +54,15 @@ func (a *API) Produce(v *monitor.Viewer, w http.ResponseWriter, r *http.Request)
 		return err
 	}
 	defer reserved.Release()
-	messages, err := readBatch(w, r)
+	messages, err := readBatch(w, r.Request)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), transferTimeout)
 	defer cancel()
 	results := &bulk.Results{Outcomes: make([]bulk.Outcome, len(messages))}
-	p.Produce(ctx, bulk.Caller{Principal: v.Principal, Client: auth.InfoOf(r)}, t, messages, results)
-	auth.RecordDenial(r, results.Err())
+	p.Produce(ctx, bulk.Caller{Principal: v.Principal, Client: auth.InfoOf(r.Request)}, t, messages, results)
+	auth.RecordDenial(r.Request, results.Err())
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(results.Response()) // fails only if the client is gone
 	return nil
@@ -74,11 +80,8 @@ func readBatch(w http.ResponseWriter, r *http.Request) ([]bulk.Message, error) {
 }
 
 // Seek returns the positions at which a consumer of a topic or stream starts.
-func (a *API) Seek(v *monitor.Viewer, r *http.Request) (any, error) {
-	var req bulk.Seek
-	if err := httpjson.Decode(r.Body, &req); err != nil {
-		return nil, err
-	}
+func (a *API) Seek(call *httpjson.Request, q Selection, req bulk.Seek) ([]bulk.Cursor, error) {
+	r, v := a.open(call, q)
 	t, err := a.authorizedTarget(r, v, auth.Read)
 	if err == nil && req.Group != "" {
 		err = a.authorizeGroup(r, v, t, req.Group)
@@ -90,28 +93,26 @@ func (a *API) Seek(v *monitor.Viewer, r *http.Request) (any, error) {
 }
 
 // Commit stores a consumer group's offsets.
-func (a *API) Commit(v *monitor.Viewer, r *http.Request) error {
+func (a *API) Commit(call *httpjson.Request, q Selection, req bulk.Commit) (none httpjson.None, err error) {
+	r, v := a.open(call, q)
 	if err := a.o.CheckWritable("commit offsets"); err != nil {
-		return err
-	}
-	var req bulk.Commit
-	if err := httpjson.Decode(r.Body, &req); err != nil {
-		return err
+		return none, err
 	}
 	t, err := a.authorizedTarget(r, v, auth.Read)
 	if err == nil {
 		err = a.authorizeGroup(r, v, t, req.Group)
 	}
 	if err != nil {
-		return err
+		return none, err
 	}
-	return a.o.Survey.Commit(r.Context(), t, &req)
+	return none, a.o.Survey.Commit(r.Context(), t, &req)
 }
 
 // Fetch responds with the next batch of messages of a topic or stream.
-func (a *API) Fetch(v *monitor.Viewer, w http.ResponseWriter, r *http.Request) error {
+func (a *API) Fetch(w http.ResponseWriter, call *httpjson.Request, q FetchQuery) error {
+	r, v := a.open(call, q.Selection)
 	var req bulk.Fetch
-	if err := httpjson.Decode(httpjson.LimitBody(w, r, 1<<20), &req); err != nil {
+	if err := httpjson.Decode(r.Body, &req); err != nil {
 		return err
 	}
 	t, err := a.authorizedTarget(r, v, auth.Read)
@@ -129,11 +130,7 @@ func (a *API) Fetch(v *monitor.Viewer, w http.ResponseWriter, r *http.Request) e
 	if err != nil {
 		return err
 	}
-	size, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("bytes"), "0"), 10, 31)
-	if err != nil {
-		return core.Fail("fetch", core.Invalid, "bytes must be a non-negative 32-bit integer")
-	}
-	fetcher.BytesMax = a.batchSize(int(size))
+	fetcher.BytesMax = a.batchSize(int(q.Bytes))
 	ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
 	defer cancel()
 	var reserved memory.Reservation

@@ -190,10 +190,7 @@ func (d *Drills) Start(ctx context.Context, w *Wanted) (*Drill, error) {
 		cs = append(cs, core.Change{Stream: old.Name, IfID: old.ID})
 	}
 	if _, err := put(ctx, d.core, cs); err != nil {
-		if _, busy := d.core.Cluster().Get(nowKey); busy {
-			return nil, &core.Error{Op: "start drill", Name: w.Name, Kind: core.Locked, Detail: "another drill is already running"}
-		}
-		return nil, err
+		return nil, cmp.Or(d.Check(w), err)
 	}
 	r := &run{Drills: d, id: one.ID, drill: one, policy: w.Like.Policy, at: at, began: uptime.Now()}
 	r.ctx, r.cancel = context.WithCancel(d.end)
@@ -202,6 +199,15 @@ func (d *Drills) Start(ctx context.Context, w *Wanted) (*Drill, error) {
 	d.mu.Unlock()
 	d.group.Go(r.carryOut) // ends by its limits, or with d.end; Close waits for it
 	return r.snapshot(), nil
+}
+
+// Check returns why a drill cannot start now.
+func (d *Drills) Check(w *Wanted) error {
+	_, err := d.seats(w)
+	if _, busy := d.core.Cluster().Get(nowKey); busy && err == nil {
+		return &core.Error{Op: "start drill", Name: w.Name, Kind: core.Locked, Detail: "another drill is already running"}
+	}
+	return err
 }
 
 // seats says where the test stream's copies live, its leader first.

@@ -51,10 +51,10 @@ type SiteLoss struct {
 
 // SiteRole describes a cluster that a standby link has made read-only.
 type SiteRole struct {
-	Link    string `json:"link"`
-	Phase   string `json:"phase"`
+	Link    string `json:"link,omitempty"`
+	Phase   string `json:"phase,omitempty"`
 	Partial bool   `json:"partial,omitempty"` // only a selection is read-only
-	Text    string `json:"text"`
+	Text    string `json:"text,omitempty"`
 }
 
 // AssessLink adds to a link's status what it means for this cluster.
@@ -293,4 +293,15 @@ func (h *Report) addLinks(all []LinkStatus) {
 		}
 		h.Next = append(h.Next, cmp.Or(f.Next, "see trine link status "+all[i].Name))
 	}
+}
+
+// ContactText returns the time of the last contact with the other cluster, "unknown" or "never".
+func (s *LinkStatus) ContactText() string {
+	switch {
+	case s.ContactAt > 0:
+		return time.UnixMilli(int64(s.ContactAt)).Format(time.RFC3339)
+	case s.Stale:
+		return "unknown"
+	}
+	return "never"
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -42,13 +41,13 @@ type AtRisk struct {
 	Partitions int              `json:"partitions,omitempty"` // so many of the topic's
 }
 
-// Risk forecasts the failure of the nodes and zones that the parameters without=N,M and zone=A of q select. It
+// Risk forecasts the failure of the nodes in without, which is a list such as "2,3", and in zones. It
 // considers only the queues and topics that the caller sees, and puts at most the given number of names in each list.
-func (c *Checker) Risk(ctx context.Context, q url.Values, names int, sees func(p sharing.Protocol, vhost, name string) bool) (*Risk, error) {
-	failed, err := inZones(c.core.Cluster().Nodes(), q["zone"])
-	if err == nil && (q.Has("without") || failed == nil) {
+func (c *Checker) Risk(ctx context.Context, without string, zones []string, names int, sees func(p sharing.Protocol, vhost, name string) bool) (*Risk, error) {
+	failed, err := inZones(c.core.Cluster().Nodes(), zones)
+	if err == nil && (without != "" || failed == nil) {
 		var more []core.NodeID
-		more, err = named(c.core.Cluster().Nodes(), q.Get("without"))
+		more, err = named(c.core.Cluster().Nodes(), without)
 		failed = append(failed, more...)
 	}
 	if err != nil {

@@ -129,6 +129,8 @@ var routes = []route{
 	{"POST" + trine + "backup/upload", "backup.restore", restoreFields},
 
 	// Downloads that contain messages, password hashes or the audit log.
+	{"POST" + trine + "definitions", "definitions.import", "?prune"},
+	{"GET" + trine + "definitions", "definitions.export", ""},
 	{"GET" + rabbit + "definitions", "definitions.export", ""},
 	{"GET" + rabbit + "definitions/{vhost}", "definitions.export", ""},
 	{"GET" + trine + "backup", "backup.download", backupFields},

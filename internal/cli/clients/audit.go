@@ -19,6 +19,7 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/front/audit"
+	"trine/internal/service/httpjson"
 	"trine/internal/util/english"
 )
 
@@ -91,9 +92,12 @@ func auditQuery(cmd *cobra.Command, text string, count int) (url.Values, error) 
 	}
 	flag := func(name string) string { return cmd.Flag(name).Value.String() }
 	operations, _ := cmd.Flags().GetStringArray("operation") // the flag has this type
-	operations = admin.AuditOperations(url.Values{"operation": operations})
-	query := url.Values{"text": {text}, "max": {strconv.Itoa(count)}, "user": {flag("by")}, "operation": {strings.Join(operations, ",")},
-		"outcome": {flag("outcome")}, "protocol": {strings.ToLower(flag("protocol"))}}
+	operations = (&admin.AuditFilter{Operation: operations}).Operations()
+	query := httpjson.EncodeQuery(admin.AuditFilter{Text: text, Max: count, User: flag("by"), Outcome: audit.Outcome(flag("outcome")),
+		Protocol: strings.ToLower(flag("protocol"))})
+	if len(operations) > 0 {
+		query.Set("operation", strings.Join(operations, ","))
+	}
 	if flag("all") == "true" {
 		query.Set("all", "true")
 	}
@@ -109,9 +113,18 @@ func auditQuery(cmd *cobra.Command, text string, count int) (url.Values, error) 
 	return query, nil
 }
 
+// auditWarnings returns the warnings that need no node. The node reports an invalid query.
+func auditWarnings(query url.Values) []string {
+	var filter admin.AuditFilter
+	if httpjson.DecodeQuery(query.Encode(), &filter) != nil {
+		return nil
+	}
+	return filter.Warnings()
+}
+
 // warnAboutAuditQuery warns about filters that cannot match, or that the user probably did not intend.
 func warnAboutAuditQuery(cmd *cobra.Command, query url.Values) {
-	for _, warning := range admin.AuditWarnings(query) {
+	for _, warning := range auditWarnings(query) {
 		term.Warn("%s", warning)
 	}
 	text := query.Get("text")
@@ -125,7 +138,7 @@ func warnAboutAuditQuery(cmd *cobra.Command, query url.Values) {
 
 // warnAboutAuditResult prints the warnings that depend on the node's response.
 func warnAboutAuditResult(query url.Values, log *admin.AuditLog) {
-	printed := admin.AuditWarnings(query)
+	printed := auditWarnings(query)
 	for _, warning := range log.Warnings {
 		if !slices.Contains(printed, warning) {
 			term.Warn("%s", warning)

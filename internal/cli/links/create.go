@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 
@@ -138,12 +140,13 @@ func (c *commands) create() *cobra.Command {
 			"  trine link create old-rabbit --from amqps://mq.example.com --from-user admin --vhost shop \\\n" +
 			"      --management https://mq.example.com:15671",
 		Args: term.OneArg("a name for the link", "dr --from https://east.example.com:15671"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			if err := s.resolve(); err != nil {
-				return err
-			}
-			return c.store(http.MethodPost, "links", admin.NewLink{Name: args[0], Spec: s.Spec}, "Created")
-		},
+	}
+	ch := c.Changer(cmd, remote.Creates)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if err := s.resolve(); err != nil {
+			return err
+		}
+		return c.store(ch, http.MethodPost, "links", admin.NewLink{Name: args[0], Spec: s.Spec}, "Created")
 	}
 	s.flags(cmd)
 	f := cmd.Flags()
@@ -165,7 +168,7 @@ func (c *commands) update() *cobra.Command {
 		Example: "  trine link update old-kafka --from-user mirror --from-password-file password.txt\n" +
 			"  trine link update dr --from https://east.example.com:15671 --from-ca new-ca.pem"}
 	s.flags(cmd)
-	return c.named(cmd, func(name string) error {
+	return c.changing(cmd, 0, func(ch *remote.Changer, name string) error {
 		current, err := c.get(name)
 		if err != nil {
 			return err
@@ -174,27 +177,25 @@ func (c *commands) update() *cobra.Command {
 		if err := s.resolve(); err != nil {
 			return err
 		}
-		return c.store(http.MethodPut, path(name), s.Spec, "Updated")
+		return c.store(ch, http.MethodPut, path(name), s.Spec, "Updated")
 	})
 }
 
 // store sends a link's definition, and prints the result.
-func (c *commands) store(method, path string, definition any, past string) error {
-	end := term.Waiting("connecting to the source")
-	response, err := c.send(method, path, nil, definition)
-	if end(); err != nil {
-		return err
-	}
+func (c *commands) store(ch *remote.Changer, method, path string, definition any, past string) error {
 	var s health.LinkStatus
-	if err := json.Unmarshal(response, &s); err != nil {
-		return err
-	}
-	if c.asJSON {
-		return term.PrintJSON(s)
-	}
-	term.Printf("%s %s link %q. To follow its progress, run trine link status %s.\n", past, s.Kind, s.Name, s.Name)
-	printWarnings(s.Warnings)
-	return nil
+	ch.Output = &s
+	return ch.Run(func(w io.Writer) {
+		fmt.Fprintf(w, "%s %s link %q. To follow its progress, run trine link status %s.\n", past, s.Kind, s.Name, s.Name)
+		printWarnings(s.Warnings)
+	}, remote.Request{Method: method, Path: path, Body: definition, Send: func(url.Values) error {
+		defer term.Waiting("connecting to the source")()
+		response, err := c.send(method, path, nil, definition)
+		if err != nil {
+			return err
+		}
+		return json.Unmarshal(response, &s)
+	}})
 }
 
 func printWarnings(warnings []string) {

@@ -10,13 +10,13 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/service/links"
 )
 
 func (c *commands) cutover() *cobra.Command {
 	var args links.CutoverArgs
-	var yes bool
 	var timeout time.Duration
 	cmd := &cobra.Command{Use: "cutover NAME", Short: "Finish a migration, so that the source is no longer needed",
 		Long: "Finish a migration from Kafka or RabbitMQ, so that the source is no longer needed.\n\n" +
@@ -26,16 +26,17 @@ func (c *commands) cutover() *cobra.Command {
 		Example: "  trine link cutover old-kafka --topic 'orders-*' --dry-run\n  trine link cutover old-kafka"}
 	f := cmd.Flags()
 	f.StringArrayVar(&args.Topics, "topic", nil, "Kafka: pattern of the topics to take over (repeatable; default: all)")
-	f.BoolVar(&args.DryRun, "dry-run", false, "only check; fail if there are obstacles")
 	f.BoolVar(&args.Force, "force", false, "proceed even if clients remain on the source")
 	f.BoolVar(&args.Abort, "abort", false, "undo an unfinished cutover, including its changes on the source")
 	term.DurationVar(f, &timeout, "timeout", 5*time.Minute,
 		"maximum time to wait for the remaining messages; for Kafka, which holds writes meanwhile, the default is 30s")
-	yesFlag(cmd, &yes)
+	ch := c.Changer(cmd, remote.RequiresYes) // only for its flags: a cutover has its own, more detailed plan
+	cmd.Flag("dry-run").Usage = "only check; fail if there are obstacles"
 	cmd.MarkFlagsMutuallyExclusive("abort", "dry-run")
 	cmd.MarkFlagsMutuallyExclusive("abort", "force")
 	cmd.MarkFlagsMutuallyExclusive("abort", "topic")
 	return c.named(cmd, func(name string) (err error) {
+		c.asJSON, args.DryRun = ch.JSON, ch.DryRun
 		if args.TimeoutMs, err = milliseconds(timeout); err != nil {
 			return err
 		}
@@ -54,11 +55,14 @@ func (c *commands) cutover() *cobra.Command {
 		if err != nil || args.DryRun {
 			return err
 		}
-		if c.asJSON && !yes {
+		if c.asJSON && !ch.Yes {
 			printPlan(term.Stderr, plan)
 		}
-		if err := confirm(cmd, yes, "A completed cutover cannot be undone."); err != nil {
-			return err
+		if !ch.Yes {
+			fmt.Fprintln(term.Stderr, "A completed cutover cannot be undone.")
+			if err := term.RequireYes(cmd.InOrStdin(), term.Stderr); err != nil {
+				return err
+			}
 		}
 		if args.Consent = true; s.Kind == links.Kafka {
 			args.Confirmed = append([]string{}, plan.Planned...) // not nil, even if the plan is empty

@@ -1,6 +1,8 @@
 package links
 
 import (
+	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -12,8 +14,6 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/service/links"
-	"trine/internal/standby"
 )
 
 type commands struct {
@@ -69,17 +69,25 @@ func (c *commands) get(name string) (*health.LinkStatus, error) {
 	return &s, nil
 }
 
-// confirm shows the consequences of a command, and requires the user's consent.
-func confirm(cmd *cobra.Command, yes bool, consequences string) error {
-	if yes {
-		return nil
-	}
-	fmt.Fprintln(term.Stderr, consequences)
-	return term.RequireYes(cmd.InOrStdin(), term.Stderr)
+// changing is like named for a command that changes the link.
+func (c *commands) changing(cmd *cobra.Command, traits remote.Trait, run func(ch *remote.Changer, name string) error) *cobra.Command {
+	ch := c.Changer(cmd, traits)
+	return c.named(cmd, func(name string) error {
+		c.asJSON = ch.JSON
+		return run(ch, name)
+	})
 }
 
-func yesFlag(cmd *cobra.Command, yes *bool) {
-	cmd.Flags().BoolVarP(yes, "yes", "y", false, "do not ask for confirmation (required without a terminal)")
+// change plans a command, runs it, and passes its result to print.
+func (c *commands) change(ch *remote.Changer, r *request, print func(json.RawMessage) error) error {
+	return ch.Run(nil, remote.Request{Method: cmp.Or(r.method, http.MethodPost), Path: r.path(), Query: r.query, Body: r.args,
+		Send: func(url.Values) error {
+			result, err := c.run(r)
+			if err != nil {
+				return err
+			}
+			return print(result)
+		}})
 }
 
 // milliseconds converts the value of --timeout.
@@ -94,61 +102,40 @@ func (c *commands) pause() *cobra.Command {
 	cmd := &cobra.Command{Use: "pause NAME", Short: "Stop copying until the link is resumed",
 		Long:    "Stop copying until the link is resumed. For a standby link, run this command on the standby.",
 		Example: "  trine link pause dr"}
-	return c.named(cmd, func(name string) error { return c.simple(name, "pause", "Paused") })
+	return c.changing(cmd, 0, func(ch *remote.Changer, name string) error { return c.simple(ch, name, "pause", "Paused") })
 }
 
 func (c *commands) resume() *cobra.Command {
 	cmd := &cobra.Command{Use: "resume NAME", Short: "Resume a paused link", Example: "  trine link resume dr"}
-	return c.named(cmd, func(name string) error { return c.simple(name, "resume", "Resumed") })
+	return c.changing(cmd, 0, func(ch *remote.Changer, name string) error { return c.simple(ch, name, "resume", "Resumed") })
 }
 
-func (c *commands) simple(name, verb, past string) error {
+func (c *commands) simple(ch *remote.Changer, name, verb, past string) error {
 	if _, err := c.get(name); err != nil {
 		return err
 	}
-	result, err := c.run(&request{link: name, verb: verb})
-	if err != nil {
-		return err
-	}
-	return c.printResult(result, fmt.Sprintf("%s link %q.", past, name))
+	return c.change(ch, &request{link: name, verb: verb}, c.printResult(fmt.Sprintf("%s link %q.", past, name)))
 }
 
 func (c *commands) delete() *cobra.Command {
-	var yes, force bool
+	var force bool
 	cmd := &cobra.Command{Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a link",
 		Long: "Delete a link. The data that it has copied is kept.\n\n" +
 			"If the link cannot be deleted safely, for example because a migration is not complete, the command\n" +
 			"explains why and changes nothing.",
 		Example: "  trine link delete old-kafka"}
-	yesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&force, "force", false, "delete the link even if it is unfinished or the other cluster is unreachable")
-	return c.named(cmd, func(name string) error {
-		s, err := c.get(name)
-		if err != nil {
+	return c.changing(cmd, remote.Deletes|remote.RequiresYes, func(ch *remote.Changer, name string) error {
+		if _, err := c.get(name); err != nil && !cmd.Flags().Changed("if-exists") {
 			return err
 		}
-		if err := confirm(cmd, yes, describeDeletion(s)); err != nil {
-			return err
-		}
-		q := url.Values{"force": {strconv.FormatBool(force)}}
-		if _, err := c.run(&request{link: name, method: http.MethodDelete, query: q}); err != nil {
-			return err
-		}
-		if c.asJSON {
-			return term.PrintJSON(map[string]any{"name": name, "deleted": true})
-		}
-		term.Printf("Deleted link %q.\n", name)
-		return nil
+		r := &request{link: name, method: http.MethodDelete, query: url.Values{"force": {strconv.FormatBool(force)}}}
+		return c.change(ch, r, func(json.RawMessage) error {
+			if c.asJSON {
+				return term.PrintJSON(map[string]any{"name": name, "deleted": true})
+			}
+			term.Printf("Deleted link %q.\n", name)
+			return nil
+		})
 	})
-}
-
-func describeDeletion(s *health.LinkStatus) string {
-	text := fmt.Sprintf("This deletes the %s link %q, whose phase is %s.", s.Kind, s.Name, s.Phase)
-	switch {
-	case s.Kind == links.Standby && s.Phase == string(standby.Primary):
-		return text + " This cluster will no longer be protected against the loss of its site."
-	case s.Phase == links.PhaseComplete:
-		return text
-	}
-	return text + " Nothing more will be copied to this cluster."
 }

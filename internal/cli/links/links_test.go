@@ -15,6 +15,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/service/httpjson"
 )
 
 // exchange is a request that the mock node expects, and its response. Status 0 drops the connection,
@@ -36,6 +37,10 @@ func execute(t *testing.T, line string, script []exchange) string {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
+		if strings.HasPrefix(r.URL.Path, httpjson.PlanPrefix) {
+			_, _ = io.WriteString(w, `{"changes":[{"action":"run","text":"Change link a"}]}`)
+			return
+		}
 		body, _ := io.ReadAll(r.Body)
 		request := fmt.Sprintf("%s %s %s", r.Method, strings.TrimPrefix(r.URL.String(), "/api/trine/v1/"), body)
 		if len(script) == 0 || !strings.HasPrefix(request, script[0].request) {
@@ -60,6 +65,7 @@ func execute(t *testing.T, line string, script []exchange) string {
 	defer func() { term.Stdout, term.Stderr = stdout, stderr }()
 	cmd := Command()
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SetOut(&out)
 	cmd.SetIn(strings.NewReader("yes\n"))
 	cmd.SetArgs(append(strings.Fields(line), "--http", node.URL))
 	err := cmd.Execute()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/standby/driver"
 )
@@ -220,7 +221,8 @@ func (c *commands) copyLost(m *driver.LostMessages, openTransactions bool) error
 
 func (c *commands) discardLost() *cobra.Command {
 	var filter lostFilter
-	var all, yes bool
+	var all bool
+	var ch *remote.Changer
 	cmd := &cobra.Command{Use: "discard [NAME]", Short: "Delete lost messages permanently",
 		Long: "Delete the lost messages of the queue or topic NAME permanently. With --all, delete all lost messages and\n" +
 			"the list of lost changes.",
@@ -238,39 +240,29 @@ func (c *commands) discardLost() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.discard(cmd, lost, yes)
+			return discard(ch, lost)
 		},
 	}
 	filter.flags(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "discard everything that was set aside")
-	yesFlag(cmd, &yes)
+	ch = c.Changer(cmd, remote.RequiresYes)
 	return cmd
 }
 
-func (c *commands) discard(cmd *cobra.Command, lost *driver.Lost, yes bool) error {
-	var paths []string
+func discard(ch *remote.Changer, lost *driver.Lost) error {
+	var requests []remote.Request
 	var count int64
 	for i := range lost.Messages {
-		paths, count = append(paths, lostMessagesPath(&lost.Messages[i])), count+lost.Messages[i].Count+lost.Messages[i].Open
+		requests = append(requests, remote.Request{Method: http.MethodDelete, Path: lostMessagesPath(&lost.Messages[i])})
+		count += lost.Messages[i].Count + lost.Messages[i].Open
 	}
 	for _, changes := range lost.Changes {
-		paths = append(paths, fmt.Sprintf("%s/changes/%d", lostPath, changes.Term))
+		requests = append(requests, remote.Request{Method: http.MethodDelete, Path: fmt.Sprintf("%s/changes/%d", lostPath, changes.Term)})
 	}
 	what := term.Count(count, "lost message")
 	if len(lost.Changes) > 0 {
 		what += " and the list of lost changes"
 	}
-	if err := confirm(cmd, yes || len(paths) == 0, fmt.Sprintf("This permanently deletes %s.", what)); err != nil {
-		return err
-	}
-	for _, path := range paths {
-		if err := c.Call(http.MethodDelete, path, nil, nil, nil); err != nil && !isMissing(err) {
-			return err
-		}
-	}
-	if c.asJSON {
-		return term.PrintJSON(map[string]any{"discarded": count})
-	}
-	term.Printf("Discarded %s.\n", what)
-	return nil
+	ch.Output = map[string]any{"discarded": count}
+	return ch.Run(remote.Say("Discarded %s.", what), requests...)
 }

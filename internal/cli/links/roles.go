@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin/health"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/service/links"
 	"trine/internal/standby"
@@ -25,24 +26,26 @@ func (c *commands) getStandby(name, verb string) (*health.LinkStatus, error) {
 	return s, err
 }
 
-// printResult prints the result of a command other than cutover.
-func (c *commands) printResult(result json.RawMessage, summary string) error {
-	if c.asJSON {
-		return term.PrintJSON(result)
+// printResult returns a function that prints the result of a command other than cutover.
+func (c *commands) printResult(summary string) func(json.RawMessage) error {
+	return func(result json.RawMessage) error {
+		if c.asJSON {
+			return term.PrintJSON(result)
+		}
+		var r driver.Result
+		if err := json.Unmarshal(result, &r); err != nil {
+			return err
+		}
+		if r.Unchanged {
+			summary = fmt.Sprintf("This cluster is already the %s. Nothing was changed.", r.Phase)
+		}
+		term.Println(summary)
+		if r.Report != nil {
+			printReportSummary(r.Report)
+		}
+		printWarnings(r.Warnings)
+		return nil
 	}
-	var r driver.Result
-	if err := json.Unmarshal(result, &r); err != nil {
-		return err
-	}
-	if r.Unchanged {
-		summary = fmt.Sprintf("This cluster is already the %s. Nothing was changed.", r.Phase)
-	}
-	term.Println(summary)
-	if r.Report != nil {
-		printReportSummary(r.Report)
-	}
-	printWarnings(r.Warnings)
-	return nil
 }
 
 func (c *commands) switchRoles() *cobra.Command {
@@ -54,7 +57,7 @@ func (c *commands) switchRoles() *cobra.Command {
 			"accepts writes again.",
 		Example: "  trine link switch dr"}
 	term.DurationVar(cmd.Flags(), &timeout, "timeout", 30*time.Second, "time after which the switch is canceled")
-	return c.named(cmd, func(name string) error {
+	return c.changing(cmd, 0, func(ch *remote.Changer, name string) error {
 		ms, err := milliseconds(timeout)
 		if err != nil {
 			return err
@@ -63,17 +66,14 @@ func (c *commands) switchRoles() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		result, err := c.run(&request{link: name, verb: "switch", args: map[string]any{"timeout_ms": ms}, once: true,
-			before: standby.Phase(s.Phase), goal: standby.Primary, underway: []standby.Phase{standby.Switching, standby.TakingOver}})
-		if err != nil {
-			return err
-		}
-		return c.printResult(result, fmt.Sprintf("Switched link %q. This cluster is now the primary.", name))
+		return c.change(ch, &request{link: name, verb: "switch", args: map[string]any{"timeout_ms": ms}, once: true,
+			before: standby.Phase(s.Phase), goal: standby.Primary, underway: []standby.Phase{standby.Switching, standby.TakingOver}},
+			c.printResult(fmt.Sprintf("Switched link %q. This cluster is now the primary.", name)))
 	})
 }
 
 func (c *commands) promote() *cobra.Command {
-	var yes, force bool
+	var force bool
 	var skip int64
 	cmd := &cobra.Command{Use: "promote NAME", Short: "Make the standby the primary after a disaster (may lose data)",
 		Long: "Make this cluster the primary without the other cluster's consent. Use it when the primary is lost. If\n" +
@@ -81,11 +81,10 @@ func (c *commands) promote() *cobra.Command {
 			"Messages that were not copied are missing afterwards, and some messages are delivered again. The former\n" +
 			"primary accepts writes until it hears from this cluster, so make sure that clients no longer use it.",
 		Example: "  trine link promote dr"}
-	yesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&force, "force", false, "promote even if the copy is incomplete or the primary is reachable")
 	cmd.Flags().Int64Var(&skip, "skip", int64(standby.DefaultSkip),
 		"number of offsets to leave unused in each partition, because the primary may have used them for lost messages")
-	return c.named(cmd, func(name string) error {
+	return c.changing(cmd, remote.RequiresYes, func(ch *remote.Changer, name string) error {
 		if skip < 0 {
 			return errors.New("--skip must not be negative")
 		}
@@ -93,29 +92,13 @@ func (c *commands) promote() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := confirm(cmd, yes, describePromotion(s)); err != nil {
-			return err
-		}
-		result, err := c.run(&request{link: name, verb: "promote", args: map[string]any{"force": force, "skip": skip},
-			before: standby.Phase(s.Phase), goal: standby.Primary, underway: []standby.Phase{standby.TakingOver}})
-		if err != nil {
-			return err
-		}
-		return c.printResult(result, fmt.Sprintf("Promoted link %q. This cluster is now the primary.", name))
+		return c.change(ch, &request{link: name, verb: "promote", args: map[string]any{"force": force, "skip": skip},
+			before: standby.Phase(s.Phase), goal: standby.Primary, underway: []standby.Phase{standby.TakingOver}},
+			c.printResult(fmt.Sprintf("Promoted link %q. This cluster is now the primary.", name)))
 	})
 }
 
-func describePromotion(s *health.LinkStatus) string {
-	text := fmt.Sprintf("This makes this cluster the primary of link %q. Whatever it has not copied will be missing.\n"+
-		"Last contact with the primary: %s. Lag: %s.", s.Name, contactText(s), health.LagText(s.LagMs))
-	if s.Connected {
-		text += "\nThe other cluster is reachable, so consider trine link switch, which loses nothing."
-	}
-	return text
-}
-
 func (c *commands) rejoin() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{Use: "rejoin NAME", Short: "Make the former primary the standby after a promotion",
 		Long: "Make the former primary the standby after the other cluster was promoted. Run this command on the\n" +
 			"former primary, whose phase is fenced. On a standby that has stopped because its primary was started\n" +
@@ -123,21 +106,13 @@ func (c *commands) rejoin() *cobra.Command {
 			"Messages that only this cluster has are set aside, not deleted. Its consumer positions, users and\n" +
 			"topology are replaced by those of the new primary.",
 		Example: "  trine link rejoin dr"}
-	yesFlag(cmd, &yes)
-	return c.named(cmd, func(name string) error {
+	return c.changing(cmd, remote.RequiresYes, func(ch *remote.Changer, name string) error {
 		s, err := c.getStandby(name, "rejoin")
 		if err != nil {
 			return err
 		}
-		if err := confirm(cmd, yes, fmt.Sprintf("This makes this cluster the standby of link %q, and replaces what the "+
-			"link covers with the primary's state.\nMessages that only this cluster has are set aside.", name)); err != nil {
-			return err
-		}
-		result, err := c.run(&request{link: name, verb: "rejoin",
-			before: standby.Phase(s.Phase), goal: standby.Standby, underway: []standby.Phase{standby.Joining}})
-		if err != nil {
-			return err
-		}
-		return c.printResult(result, fmt.Sprintf("Rejoined link %q. This cluster is now the standby.", name))
+		return c.change(ch, &request{link: name, verb: "rejoin",
+			before: standby.Phase(s.Phase), goal: standby.Standby, underway: []standby.Phase{standby.Joining}},
+			c.printResult(fmt.Sprintf("Rejoined link %q. This cluster is now the standby.", name)))
 	})
 }

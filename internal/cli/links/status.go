@@ -160,7 +160,7 @@ func printStatus(w io.Writer, s *health.LinkStatus, all bool) error {
 		t.Row("Peer's phase:", s.PeerPhase+" (last heard)")
 	}
 	t.Row("Selection:", cmp.Or(term.List(s.Selection), "everything"))
-	t.Row("Last contact:", contactText(s))
+	t.Row("Last contact:", s.ContactText())
 	t.Row("Lag:", health.LagText(s.LagMs))
 	t.Row("Backlog:", backlogText(s.Backlog))
 	if s.Total > 0 {
@@ -187,16 +187,6 @@ func printStatus(w io.Writer, s *health.LinkStatus, all bool) error {
 		fmt.Fprintf(w, "\nNext: %s.\n", term.Text(s.Finding.Next))
 	}
 	return err
-}
-
-func contactText(s *health.LinkStatus) string {
-	switch {
-	case s.ContactAt > 0:
-		return time.UnixMilli(int64(s.ContactAt)).Format(time.RFC3339)
-	case s.Stale:
-		return "unknown"
-	}
-	return "never"
 }
 
 func printObjects(w io.Writer, objects []links.Object, all bool) error {

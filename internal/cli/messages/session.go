@@ -20,12 +20,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"trine/internal/admin/bulkapi"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/front/interop"
 	"trine/internal/service/auth"
 	"trine/internal/service/bulk"
+	"trine/internal/service/httpjson"
 	"trine/internal/util/ctxtime"
 )
 
@@ -113,10 +115,11 @@ func (s *session) notFound(name string, op auth.Op) error {
 // query returns the parameters that select the target.
 func (s *session) query() url.Values {
 	if s.target.Kind == bulk.Exchange {
-		return url.Values{"exchange": {s.target.Name}, "vhost": {s.target.VHost}}
+		return httpjson.EncodeQuery(bulkapi.Selection{Exchange: s.target.Name, VHost: s.target.VHost})
 	}
-	return url.Values{"name": {s.target.Name}, "protocol": {string(s.target.Protocol)}, "vhost": {s.target.VHost},
-		"header_types": {"1"}}
+	q := httpjson.EncodeQuery(bulkapi.Selection{Name: s.target.Name, Protocol: string(s.target.Protocol), VHost: s.target.VHost})
+	q.Set("header_types", "1") // the previous release does not accept true
+	return q
 }
 
 // describe returns the target for a message to the user, such as `Kafka topic "orders"`.

@@ -32,6 +32,9 @@ type Request struct {
 	Method, Path string
 	Query        url.Values
 	Body, Result any
+
+	// Send, if it is set, applies the request instead of Client.Call. Its query has the confirmation.
+	Send func(query url.Values) error
 }
 
 // Changer runs a command that changes something, in the same way for all commands: it requests the plan, shows it, asks
@@ -41,6 +44,12 @@ type Changer struct {
 
 	// Output is printed for --json instead of the plan, unless it is nil or the command is a dry run.
 	Output any
+	// AlwaysAsks makes a command with the trait Destroys ask about any change.
+	AlwaysAsks bool
+	// ReturnsPlan is set if the only request responds with its plan, so that a script need not request that first.
+	ReturnsPlan bool
+	// Later lists the changes that a Request.Send makes after its own, and that cannot be planned before that.
+	Later []operation.Change
 	// Plan is the plan of all requests, once Run has it.
 	Plan operation.Plan
 
@@ -68,6 +77,9 @@ func (c *Client) Changer(cmd *cobra.Command, traits Trait) *Changer {
 	return ch
 }
 
+// Require adds a trait that depends on the object. The command must already have its flags.
+func (ch *Changer) Require(trait Trait) { ch.traits |= trait }
+
 func (ch *Changer) has(traits Trait) bool { return ch.traits&traits != 0 }
 
 // Tolerates reports whether --if-exists or --if-not-exists turns an error into a success. Run checks this itself.
@@ -83,15 +95,21 @@ type plannedRequest struct {
 }
 
 // Run plans all requests before it applies the first, so none may depend on another. It then calls report to print the
-// result, unless the user has asked for JSON or there was nothing to do.
+// result, unless the user has asked for JSON or there was nothing to do. report is nil if a Request.Send prints it.
 func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
+	if ch.ReturnsPlan && !ch.DryRun && (ch.Yes || !term.Asked()) {
+		r := requests[0]
+		if err := ch.client.Call(r.Method, r.Path, r.Query, r.Body, &ch.Plan); err != nil {
+			return err
+		}
+		ch.warn()
+		return ch.print(true, report)
+	}
 	planned, err := ch.plan(requests)
 	if err != nil {
 		return err
 	}
-	for _, warning := range ch.Plan.Warnings {
-		term.Warn("%s", term.Text(warning))
-	}
+	ch.warn()
 	if ch.DryRun || len(planned) == 0 {
 		return ch.print(false, nil)
 	}
@@ -106,12 +124,26 @@ func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
 		if confirmed && r.plan.Confirmation != "" {
 			query.Set("confirm", r.plan.Confirmation)
 		}
-		if err := ch.client.Call(r.Method, r.Path, query, r.Body, r.Result); err != nil && !ch.Tolerates(err) {
+		if r.Send != nil {
+			err = r.Send(query)
+		} else {
+			err = ch.client.Call(r.Method, r.Path, query, r.Body, r.Result)
+		}
+		if err != nil && !ch.Tolerates(err) {
 			return operation.Partial(done, err)
 		}
 		done = append(done, r.plan.Changes...)
 	}
+	if report == nil {
+		return nil
+	}
 	return ch.print(true, report)
+}
+
+func (ch *Changer) warn() {
+	for _, warning := range ch.Plan.Warnings {
+		term.Warn("%s", term.Text(warning))
+	}
 }
 
 // Say returns a report that prints one line.
@@ -143,6 +175,9 @@ func (ch *Changer) plan(requests []Request) (planned []plannedRequest, err error
 		ch.Plan.Warnings = append(ch.Plan.Warnings, p.Warnings...)
 		planned = append(planned, plannedRequest{r, p})
 	}
+	if len(planned) > 0 {
+		ch.Plan.Add(ch.Later...)
+	}
 	return planned, nil
 }
 
@@ -156,7 +191,7 @@ func (ch *Changer) confirm() (bool, error) {
 	case ch.has(RequiresYes):
 		term.PrintPlan(term.Prompt, &ch.Plan, promptChangesMax)
 		return true, term.RequireYes(ch.cmd.InOrStdin(), term.Prompt)
-	case ch.has(Deletes|Destroys) && ch.Plan.Destroys() && term.Asked():
+	case ch.has(Deletes|Destroys) && (ch.AlwaysAsks || ch.Plan.Destroys()) && term.Asked():
 		var plan strings.Builder
 		term.PrintPlan(&plan, &ch.Plan, promptChangesMax)
 		return true, term.Confirm(false, plan.String())

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"trine/internal/service/httpjson"
+
 	"github.com/spf13/cobra"
 )
 
@@ -18,6 +20,9 @@ const (
 	namesMax    = 500
 )
 
+// pagedLists are the lists of Trine's API that have pages and a filter for names.
+var pagedLists = []string{"objects", "groups", "clients", "transactions", "mqtt/sessions"}
+
 // Names returns the names in a list that begin so; none where the list cannot be had.
 func (c *Client) Names(path, part string) []string {
 	path, more, _ := strings.Cut(path, "?")
@@ -25,15 +30,18 @@ func (c *Client) Names(path, part string) []string {
 	if err != nil {
 		return nil
 	}
-	for name, value := range map[string]string{"page": "1", "page_size": "500", "columns": "name"} {
-		q.Set(name, value)
-	}
-	if part != "" {
+	inRabbitAPI := strings.HasPrefix(path, "/api/") && !strings.HasPrefix(path, "/api/trine/")
+	if inRabbitAPI || slices.Contains(pagedLists, strings.TrimPrefix(path, httpjson.Prefix)) {
+		q.Set("page", "1")
+		q.Set("page_size", "500")
 		q.Set("name", part) // those that begin so are among those that have it
-		if !strings.HasPrefix(path, "/api/trine/") {
-			q.Set("name", "^"+regexp.QuoteMeta(part))
-			q.Set("use_regex", "true")
-		}
+	}
+	if inRabbitAPI {
+		q.Set("columns", "name")
+	}
+	if inRabbitAPI && part != "" {
+		q.Set("name", "^"+regexp.QuoteMeta(part))
+		q.Set("use_regex", "true")
 	}
 	var answer json.RawMessage
 	if c.Call(http.MethodGet, path, q, nil, &answer) != nil {

@@ -20,6 +20,8 @@ const (
 // Subject is a kind of stream to which the setting can apply.
 type Subject struct {
 	Name string // in the plural, such as "classic queues"
+	// KeepsReplicas is set if existing streams keep their replicas when the setting becomes 1.
+	KeepsReplicas bool
 
 	// The functions may be called from any goroutine.
 	Source func(*core.Stream) Source
@@ -118,6 +120,16 @@ func (subject *Subject) isChanging(s *core.Stream, nodes []core.NodeInfo) bool {
 	}
 	target := subject.Target(s)
 	return target.Pending(s, nodes) || s.Changing || s.InSyncCount() < expected
+}
+
+// Surplus returns the number of replicas that are deleted if the setting becomes 1.
+func (r *Registry) Surplus(streams []*core.Stream) (replicas int) {
+	for _, s := range streams {
+		if subject := r.subjectOf(s); subject != nil && !subject.KeepsReplicas && subject.Source(s) == Default {
+			replicas += len(s.Members) - 1
+		}
+	}
+	return replicas
 }
 
 // WouldReplicate reports whether any of the streams has one replica only because the setting is 1.

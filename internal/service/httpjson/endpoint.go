@@ -42,6 +42,14 @@ type Request struct {
 
 // Serve authenticates and authorizes a request, and passes it to the route's handler.
 func (a API) Serve(route *Route, w http.ResponseWriter, r *http.Request) {
+	if route.FullDuplex {
+		control := http.NewResponseController(w)
+		_ = control.EnableFullDuplex() // all of the node's HTTP servers support it
+		if r.ProtoMajor == 1 {
+			w.Header().Set("Connection", "close")
+		}
+		defer func() { _ = control.SetReadDeadline(time.Now()) }() // otherwise the server waits for the end of the request body
+	}
 	timeout := cmp.Or(route.Timeout, requestTimeout)
 	if timeout != NoTimeout {
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
@@ -126,7 +134,8 @@ func (r *Request) begin(buffer bool) error {
 	return awaitMetadata(r.Request, r.api.Cluster)
 }
 
-func (r *Request) respond(w http.ResponseWriter, status int, result any) {
+// Respond sends a result as JSON.
+func (r *Request) Respond(w http.ResponseWriter, status int, result any) {
 	if _, none := result.(None); none {
 		w.WriteHeader(status)
 		return
@@ -203,8 +212,20 @@ func (r *Request) Allow(needs ...auth.Need) error {
 	return err
 }
 
+// StatusError is an error whose HTTP status does not follow from its kind.
+type StatusError struct {
+	Status int
+	Err    error
+}
+
+func (e *StatusError) Error() string { return e.Err.Error() }
+func (e *StatusError) Unwrap() error { return e.Err }
+
 // Status returns the HTTP status for an error of an authenticated request.
 func Status(err error) int {
+	if e, ok := errors.AsType[*StatusError](err); ok {
+		return e.Status
+	}
 	var tooLarge *http.MaxBytesError
 	switch k := core.KindOf(err); {
 	case errors.As(err, &tooLarge):

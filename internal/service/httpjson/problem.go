@@ -26,7 +26,9 @@ func WriteProblem(w http.ResponseWriter, status int, kind core.Kind, err error) 
 	if partial, ok := errors.AsType[*operation.PartialError](err); ok {
 		problem.Done = partial.Done
 	}
-	_ = json.NewEncoder(w).Encode(problem) // fails only if the client is gone
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	_ = e.Encode(problem) // fails only if the client is gone
 }
 
 // Message returns the text of err for a user. It omits the kind of a core.Error whose detail says the same.

@@ -57,6 +57,22 @@ func DecodeQuery(rawQuery string, structs ...any) error {
 	return core.Fail("parse query string", core.Invalid, "unknown parameter %q (%s)", slices.Min(slices.Collect(maps.Keys(query))), advice)
 }
 
+// EncodeQuery is the inverse of DecodeQuery. It omits the fields that have their zero value.
+func EncodeQuery(s any) url.Values {
+	query, v := url.Values{}, reflect.Indirect(reflect.ValueOf(s))
+	for _, f := range Parameters(v.Type(), "query") {
+		switch field, name := v.FieldByIndex(f.Index), NameOf(f, "query"); {
+		case field.Kind() == reflect.Slice:
+			for _, item := range field.Seq2() {
+				query.Add(name, fmt.Sprint(item))
+			}
+		case !field.IsZero():
+			query.Set(name, fmt.Sprint(reflect.Indirect(field)))
+		}
+	}
+	return query
+}
+
 // setParameter stores the values of one parameter, or returns why they are invalid.
 func setParameter(field reflect.Value, tag reflect.StructTag, values []string) (reason string) {
 	switch {

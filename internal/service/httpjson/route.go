@@ -1,6 +1,7 @@
 package httpjson
 
 import (
+	"bufio"
 	"io"
 	"net/http"
 	"reflect"
@@ -42,6 +43,9 @@ type Spec struct {
 	Status    int           // of a success; the default is 200, or 204 if the response is None
 	Timeout   time.Duration // the default is 10 s
 	BodyLimit int64         // the default is 1 MiB
+
+	OptionalBody bool // an empty body counts as an object without fields
+	FullDuplex   bool // the handler responds while the client is still sending the body
 }
 
 // Route is one endpoint of Trine's API. Its types determine how requests are validated, and the OpenAPI description.
@@ -53,6 +57,7 @@ type Spec struct {
 //	empty:"ok"       accepts an empty value, which is otherwise refused
 //	enum:"a,b"       lists the valid strings
 //	minimum, maximum limit an integer
+//	hidden:"true"    omits a parameter that only nodes send from the description
 type Route struct {
 	Spec
 	Query, Body, Response reflect.Type
@@ -102,12 +107,12 @@ func Call[Q, B, R any](s Spec, handle func(*Request, Q, B) (R, error)) Route {
 		if err := DecodeQuery(r.URL.RawQuery, &q); err != nil {
 			return err
 		}
-		if err := decodeBody(r.Request, &body, Decode); err != nil {
+		if err := route.decodeBody(r.Request, &body, Decode); err != nil {
 			return err
 		}
 		result, err := handle(r, q, body)
 		if err == nil {
-			r.respond(w, route.SuccessStatus(), result)
+			r.Respond(w, route.SuccessStatus(), result)
 		}
 		return err
 	}
@@ -115,7 +120,7 @@ func Call[Q, B, R any](s Spec, handle func(*Request, Q, B) (R, error)) Route {
 }
 
 // Stream returns a route whose handler writes the response itself. It may return an error only before it has begun to.
-// B is None or Binary, and R describes the response.
+// B and R only describe the bodies, which the handler reads and writes.
 func Stream[B, R, Q any](s Spec, handle func(http.ResponseWriter, *Request, Q) error) Route {
 	route := newRoute[Q, B, R](s)
 	route.serve = func(w http.ResponseWriter, r *Request) error {
@@ -139,7 +144,7 @@ func Change[Q, B, R any](s Spec, plan func(*Request, Q, B) (*operation.Op[R], er
 		if err := DecodeQuery(r.URL.RawQuery, &q, &r.Planning); err != nil {
 			return err
 		}
-		if err := decodeBody(r.Request, &body, DecodeChange); err != nil {
+		if err := route.decodeBody(r.Request, &body, DecodeChange); err != nil {
 			return err
 		}
 		if err := r.begin(route.Body != reflect.TypeFor[Binary]()); err != nil {
@@ -151,16 +156,16 @@ func Change[Q, B, R any](s Spec, plan func(*Request, Q, B) (*operation.Op[R], er
 		}
 		preview, err := r.Planning.Run(r.Context(), &op.Steps)
 		if preview != nil {
-			r.respond(w, http.StatusOK, preview)
+			r.Respond(w, http.StatusOK, preview)
 		} else if err == nil {
-			r.respond(w, route.SuccessStatus(), op.Result)
+			r.Respond(w, route.SuccessStatus(), op.Result)
 		}
 		return err
 	}
 	return route
 }
 
-func decodeBody(r *http.Request, body any, decode func(io.Reader, any) error) error {
+func (s *Spec) decodeBody(r *http.Request, body any, decode func(io.Reader, any) error) error {
 	switch body := body.(type) {
 	case *None:
 		return nil
@@ -168,5 +173,9 @@ func decodeBody(r *http.Request, body any, decode func(io.Reader, any) error) er
 		body.Reader = r.Body
 		return nil
 	}
-	return decode(r.Body, body)
+	text := bufio.NewReader(r.Body)
+	if _, err := text.Peek(1); err == io.EOF && s.OptionalBody {
+		return nil
+	}
+	return decode(text, body)
 }

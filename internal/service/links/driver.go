@@ -39,11 +39,11 @@ type Link struct {
 // Spec is the request to create a link, or to replace its addresses and credentials. A driver refuses the fields that
 // it does not use.
 type Spec struct {
-	Kind Kind     `json:"kind"`
-	From []string `json:"from"` // URLs of the source, without credentials
+	Kind Kind     `json:"kind,omitempty" enum:"standby,kafka,rabbitmq"`
+	From []string `json:"from,omitempty"` // URLs of the source, without credentials
 
 	User      string `json:"user,omitempty"`
-	Password  string `json:"password,omitempty"`
+	Password  string `json:"password,omitempty" empty:"ok"`
 	Mechanism string `json:"mechanism,omitempty"` // SASL
 
 	CA             string `json:"ca,omitempty"`        // PEM certificates that sign the source's; empty: the system's
@@ -160,7 +160,7 @@ type CutoverArgs struct {
 
 	// Confirmed is CutoverResult.Planned of the dry run that the operator has seen. Unless it is nil, no other topic
 	// is cut over.
-	Confirmed []string `json:"confirmed,omitzero"`
+	Confirmed []string `json:"confirmed,omitzero" empty:"ok"`
 }
 
 // CutoverResult is the result of the command "cutover".

@@ -1,7 +1,6 @@
 package links
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -103,22 +102,24 @@ func (s Spec) checkAddresses() error {
 	return nil
 }
 
-// Create validates a link with its driver, and stores it.
-func (m *Manager) Create(ctx context.Context, name string, spec Spec, by auth.Principal) error {
-	d, err := m.driver(spec.Kind)
-	if err != nil {
+// CheckCreate returns why a link cannot be created, as far as that is known without contacting the source.
+func (m *Manager) CheckCreate(name string, spec Spec) error {
+	if _, err := m.driver(spec.Kind); err != nil {
 		return err
 	}
 	if len(spec.From) == 0 {
 		return Errorf(core.Invalid, "the address of the source is required")
 	}
-	if err := cmp.Or(spec.checkAddresses(), front.Agreed(ctx, m.cluster)); err != nil {
+	return cmp.Or(spec.checkAddresses(), m.checkNew(Link{Name: name, Kind: spec.Kind, Selection: spec.Selection()}))
+}
+
+// Create validates a link with its driver, and stores it.
+func (m *Manager) Create(ctx context.Context, name string, spec Spec, by auth.Principal) (err error) {
+	if err := cmp.Or(front.Agreed(ctx, m.cluster), m.CheckCreate(name, spec)); err != nil { // before the driver changes the source
 		return err
 	}
+	d, _ := m.driver(spec.Kind)
 	link := Link{Name: name, Kind: spec.Kind, Selection: spec.Selection(), Creator: by.User, CreatorBackend: by.AuditBackend()}
-	if err := m.checkNew(link); err != nil { // before the driver changes anything on the source
-		return err
-	}
 	var changes []core.Change
 	if link.Config, changes, err = d.Create(ctx, name, spec, by); err != nil {
 		return err
@@ -126,19 +127,28 @@ func (m *Manager) Create(ctx context.Context, name string, spec Spec, by auth.Pr
 	return m.Store(ctx, link, changes...)
 }
 
-// Update replaces the addresses and credentials of a link.
-func (m *Manager) Update(ctx context.Context, name string, spec Spec) error {
-	if err := cmp.Or(spec.checkAddresses(), front.Agreed(ctx, m.cluster)); err != nil {
-		return err
-	}
+// CheckUpdate is like CheckCreate for Update. It returns the current link.
+func (m *Manager) CheckUpdate(name string, spec Spec) (Link, error) {
 	link, ok := m.Get(name)
 	switch {
 	case !ok:
-		return notFound(name)
+		return link, notFound(name)
 	case spec.Kind != "" && spec.Kind != link.Kind:
-		return Errorf(core.Invalid, "link %q is a %s link, and its kind cannot be changed", name, link.Kind)
+		return link, Errorf(core.Invalid, "link %q is a %s link, and its kind cannot be changed", name, link.Kind)
 	case spec.Selection().Strings() != nil:
-		return Errorf(core.Invalid, "the selection of link %q cannot be changed", name)
+		return link, Errorf(core.Invalid, "the selection of link %q cannot be changed", name)
+	}
+	return link, spec.checkAddresses()
+}
+
+// Update replaces the addresses and credentials of a link.
+func (m *Manager) Update(ctx context.Context, name string, spec Spec) error {
+	if err := front.Agreed(ctx, m.cluster); err != nil {
+		return err
+	}
+	link, err := m.CheckUpdate(name, spec)
+	if err != nil {
+		return err
 	}
 	spec.Kind = link.Kind
 	d, err := m.driver(link.Kind)
@@ -237,21 +247,12 @@ func (m *Manager) Command(ctx context.Context, name, verb string, args json.RawM
 	if len(args) == 0 {
 		args = json.RawMessage("{}")
 	}
-	if verb == "cutover" {
-		if err := checkCutoverArgs(args); err != nil {
-			return nil, err
-		}
-	}
 	return m.route(ctx, call{Op: opCommand, Link: name, Verb: verb, By: encodePrincipal(by), body: args})
 }
 
-// checkCutoverArgs refuses arguments that a driver would ignore. A misspelled dry_run or topics would otherwise start a
-// cutover of everything.
-func checkCutoverArgs(encoded json.RawMessage) error {
-	var args CutoverArgs
-	switch err := httpjson.Decode(bytes.NewReader(encoded), &args); {
-	case err != nil:
-		return err
+// Check refuses arguments that a driver would ignore.
+func (args CutoverArgs) Check() error {
+	switch {
 	case args.TimeoutMs < 0:
 		return Errorf(core.Invalid, "invalid timeout_ms %d: it must not be negative", args.TimeoutMs)
 	case args.Abort && (args.DryRun || args.Force || len(args.Topics) > 0 || args.Confirmed != nil):

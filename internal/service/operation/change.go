@@ -49,6 +49,14 @@ func (c *Change) Set(name, from, to string) {
 	}
 }
 
+// IfModified returns the change, or nothing if no setting changes.
+func (c *Change) IfModified() []Change {
+	if len(c.Fields) == 0 {
+		return nil
+	}
+	return []Change{*c}
+}
+
 // Destroys reports whether the change deletes an object, messages or replicas, or skips messages.
 func (c *Change) Destroys() bool {
 	return c.Action == Delete || c.Messages > 0 || c.Uncounted || c.Skipped > 0 || c.Replicas > 0

@@ -16,6 +16,16 @@ type Op[R any] struct {
 	Result R // set by the planning function or by a step, and valid once Apply has succeeded
 }
 
+// Single returns an operation with one step, which also yields the result.
+func Single[R any](apply func(context.Context) (R, error), changes ...Change) *Op[R] {
+	op := new(Op[R])
+	op.Add(func(ctx context.Context) (err error) {
+		op.Result, err = apply(ctx)
+		return err
+	}, changes...)
+	return op
+}
+
 // Steps is the part of an Op that does not depend on the type of its result.
 type Steps struct {
 	steps    []step

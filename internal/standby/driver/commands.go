@@ -33,10 +33,26 @@ type SwitchArgs struct {
 	TimeoutMs int64 `json:"timeout_ms,omitempty"` // after which the primary accepts writes again
 }
 
+// Check returns an error if an argument is out of range.
+func (a SwitchArgs) Check() error {
+	if a.TimeoutMs < 0 || a.TimeoutMs > switchTimeoutMax.Milliseconds() {
+		return core.Fail("switch", core.Invalid, "the timeout must be positive and at most %v", switchTimeoutMax)
+	}
+	return nil
+}
+
 // PromoteArgs are the arguments of the command "promote".
 type PromoteArgs struct {
 	Force bool         `json:"force,omitempty"`
 	Skip  *core.Offset `json:"skip,omitempty"` // offsets to leave unused in each partition; nil means standby.DefaultSkip
+}
+
+// Check returns an error if an argument is out of range.
+func (a PromoteArgs) Check() error {
+	if a.Skip != nil && (*a.Skip < 0 || *a.Skip > core.TakeoverSkipMax) {
+		return core.Fail("promote", core.Invalid, "the number of offsets to skip must be between 0 and %d", int64(core.TakeoverSkipMax))
+	}
+	return nil
 }
 
 // Result is the result of every command except "report".
@@ -89,7 +105,11 @@ func decodeArgs(args json.RawMessage, v any) error {
 	if len(bytes.TrimSpace(args)) == 0 {
 		return nil
 	}
-	return httpjson.Decode(bytes.NewReader(args), v)
+	err := httpjson.Decode(bytes.NewReader(args), v)
+	if checker, ok := v.(interface{ Check() error }); ok && err == nil { // the caller can be a node of the previous release
+		err = checker.Check()
+	}
+	return err
 }
 
 // state returns the link's state in this node's catalog, which remains available if the link moves to another node.
@@ -153,9 +173,6 @@ func (r *runner) setPaused(ctx context.Context, verb string) error {
 
 func (r *runner) switchOver(ctx context.Context, a SwitchArgs, result *Result) error {
 	const op = "switch"
-	if a.TimeoutMs < 0 || a.TimeoutMs > switchTimeoutMax.Milliseconds() {
-		return core.Fail(op, core.Invalid, "the timeout must be positive and at most %v", switchTimeoutMax)
-	}
 	timeout := cmp.Or(time.Duration(a.TimeoutMs)*time.Millisecond, switchTimeoutDefault)
 	if err := r.requireStandby(op); err != nil {
 		return err
@@ -210,9 +227,6 @@ func (r *runner) awaitFollower(ctx context.Context, term int64) bool {
 func (r *runner) promote(ctx context.Context, a PromoteArgs, result *Result) error {
 	const op = "promote"
 	skip := *cmp.Or(a.Skip, new(standby.DefaultSkip))
-	if skip < 0 || skip > core.TakeoverSkipMax {
-		return core.Fail(op, core.Invalid, "the number of offsets to skip must be between 0 and %d", int64(core.TakeoverSkipMax))
-	}
 	before := r.state().Phase
 	if result.Unchanged = before == standby.Primary; result.Unchanged {
 		return nil

@@ -74,7 +74,6 @@ func New(o Options) *Driver {
 	d.env = &env{core: o.Core, clock: o.Clock, post: new(executor).post, callNode: d.callProgress}
 	d.gate.checked = make(chan struct{})
 	d.routePeer()
-	d.routeLost()
 	for _, prefix := range []string{standby.StateKey, links.Prefix, core.ReadOnlyKey} {
 		d.cluster.Watch(prefix, func([]core.Document) { d.refresh() })
 	}
@@ -131,18 +130,20 @@ func (d *Driver) put(ctx context.Context, changes ...core.Change) error {
 	return err
 }
 
-// forAdministrators returns a handler for a route that only administrators may use.
-func (d *Driver) forAdministrators(handle func(*http.Request) (any, error)) http.Handler {
-	return httpjson.API{Gate: d.o.Gate, Cluster: d.cluster}.Endpoint(func(r *httpjson.Request) (any, error) {
-		if err := r.Allow(administration...); err != nil {
-			return nil, err
-		}
-		return handle(r.Request)
-	})
+// forAdministrators returns the handler of a request that a new standby sends with an administrator's login.
+func (d *Driver) forAdministrators(handle func(*http.Request) (any, error)) http.HandlerFunc {
+	route := httpjson.Stream[json.RawMessage, any](httpjson.Spec{Access: httpjson.Administrator},
+		func(w http.ResponseWriter, r *httpjson.Request, _ httpjson.None) error {
+			result, err := handle(r.Request)
+			if err == nil {
+				r.Respond(w, http.StatusOK, result)
+			}
+			return err
+		})
+	return func(w http.ResponseWriter, r *http.Request) {
+		httpjson.API{Gate: d.o.Gate, Cluster: d.cluster}.Serve(&route, w, r)
+	}
 }
-
-// administration is what a user needs to receive all messages and password hashes.
-var administration = []auth.Need{{Resource: auth.Resource{Type: auth.Cluster}, Op: auth.Alter}}
 
 func marshal(v any) []byte {
 	b, err := json.Marshal(v)

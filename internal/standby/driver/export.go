@@ -9,6 +9,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/service/bulk"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 	"trine/internal/standby"
 	"trine/internal/standby/driver/rules"
@@ -26,20 +27,21 @@ type export struct {
 	wanted    []core.OffsetRange // the offsets that remain to be exported, in order
 }
 
+type exportQuery struct {
+	OpenTransactions bool `query:"open_transactions" doc:"include transactions that were neither committed nor aborted"`
+	HeaderTypes      bool `query:"header_types" doc:"include the types of AMQP headers"`
+}
+
 // serveExport responds with one line of JSON for each lost message, as trine produce reads it.
-func (d *Driver) serveExport(w http.ResponseWriter, r *http.Request) {
-	var e *export
-	begin := d.forAdministrators(func(r *http.Request) (_ any, err error) {
-		e, err = d.newExport(r)
-		return nil, err
-	})
-	if begin.ServeHTTP(errorsOnly{w}, r); e == nil {
-		return
+func (d *Driver) serveExport(w http.ResponseWriter, r *httpjson.Request, q exportQuery) error {
+	e, err := d.newExport(r.Request, q.HeaderTypes)
+	if err != nil {
+		return err
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(d.running, cancel)()
-	err := e.findWanted(ctx, r.URL.Query().Get("open_transactions") == "true")
+	err = e.findWanted(ctx, q.OpenTransactions)
 	var lines []byte
 	started := false
 	for err == nil && len(e.wanted) > 0 {
@@ -51,21 +53,11 @@ func (d *Driver) serveExport(w http.ResponseWriter, r *http.Request) {
 	if err != nil && started {
 		d.o.Log.Warn("export of lost messages failed", "name", e.target.Name, "offset", e.cursor.Offset, "err", err)
 		panic(http.ErrAbortHandler) // the client must not mistake a partial export for a complete one
-	} else if err != nil {
-		respond(w, nil, err)
 	}
+	return err
 }
 
-// errorsOnly passes on an error response, and drops the empty response that reports success.
-type errorsOnly struct{ http.ResponseWriter }
-
-func (w errorsOnly) WriteHeader(status int) {
-	if status != http.StatusNoContent {
-		w.ResponseWriter.WriteHeader(status)
-	}
-}
-
-func (d *Driver) newExport(r *http.Request) (*export, error) {
+func (d *Driver) newExport(r *http.Request, headerTypes bool) (*export, error) {
 	const op = "export lost messages"
 	o, err := d.findLostPart(r)
 	if err != nil {
@@ -74,7 +66,7 @@ func (d *Driver) newExport(r *http.Request) (*export, error) {
 	l, stream := o.loss, o.stored
 	e := &export{d: d, part: o, protocol: d.o.Protocol(o.Protocol), partition: -1,
 		target: &bulk.Target{Protocol: o.Protocol, Kind: bulk.Topic, VHost: o.VHost, Name: o.Name, Partitions: 1,
-			Streams: []*core.Stream{stream}, HeaderTypes: r.URL.Query().Get("header_types") == "1"},
+			Streams: []*core.Stream{stream}, HeaderTypes: headerTypes},
 		cursor: bulk.Cursor{Stream: l.Stream, End: l.End}}
 	switch {
 	case stream == nil:

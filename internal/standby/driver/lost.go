@@ -2,6 +2,7 @@ package driver
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -11,6 +12,8 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/service/httpjson"
+	"trine/internal/service/operation"
 	"trine/internal/standby"
 )
 
@@ -63,14 +66,23 @@ type lostPart struct {
 	stored *core.Stream // nil if it has just been deleted
 }
 
-func (d *Driver) routeLost() {
-	d.mux.Handle("GET "+Path+"lost", d.forAdministrators(func(r *http.Request) (any, error) {
-		err := front.Agreed(r.Context(), d.cluster)
-		return d.lost(), err
-	}))
-	d.mux.HandleFunc("GET "+Path+"lost/messages/{id}", d.serveExport)
-	d.mux.Handle("DELETE "+Path+"lost/messages/{id}", d.forAdministrators(d.discardMessages))
-	d.mux.Handle("DELETE "+Path+"lost/changes/{term}", d.forAdministrators(d.discardChanges))
+// LostRoutes returns the endpoints for what a rejoin has set aside.
+func (d *Driver) LostRoutes() []httpjson.Route {
+	spec := func(pattern, summary string) httpjson.Spec {
+		return httpjson.Spec{Pattern: pattern, Access: httpjson.Administrator, Summary: summary}
+	}
+	export := spec("GET standby/lost/messages/{id}", "Download lost messages as lines of JSON")
+	export.Timeout = httpjson.NoTimeout
+	return []httpjson.Route{
+		httpjson.Read(spec("GET standby/lost", "List the messages and changes that a rejoin has set aside"),
+			func(r *httpjson.Request, _ httpjson.None) (*Lost, error) {
+				err := front.Agreed(r.Context(), d.cluster)
+				return d.lost(), err
+			}),
+		httpjson.Stream[httpjson.None, httpjson.Binary](export, d.serveExport),
+		httpjson.Change(spec("DELETE standby/lost/messages/{id}", "Discard lost messages"), d.planDiscardMessages),
+		httpjson.Change(spec("DELETE standby/lost/changes/{term}", "Discard the list of lost changes"), d.planDiscardChanges),
+	}
 }
 
 func (d *Driver) lost() *Lost {
@@ -154,7 +166,9 @@ func (l *Lost) warnings() []string {
 
 // findLostPart returns the messages that a request's path names.
 func (d *Driver) findLostPart(r *http.Request) (*lostPart, error) {
-	if err := front.Agreed(r.Context(), d.cluster); err != nil {
+	ctx, cancel := context.WithTimeout(r.Context(), serveTimeout)
+	defer cancel()
+	if err := front.Agreed(ctx, d.cluster); err != nil {
 		return nil, err
 	}
 	losses, _ := standby.Losses(d.o.Core.Documents)
@@ -172,8 +186,8 @@ func (d *Driver) findLostPart(r *http.Request) (*lostPart, error) {
 	return nil, &core.Error{Op: "find lost messages", Name: r.PathValue("id"), Kind: core.NotExist}
 }
 
-func (d *Driver) discardMessages(r *http.Request) (any, error) {
-	part, err := d.findLostPart(r)
+func (d *Driver) planDiscardMessages(r *httpjson.Request, _, _ httpjson.None) (*operation.Op[httpjson.None], error) {
+	part, err := d.findLostPart(r.Request)
 	if err != nil {
 		return nil, err
 	}
@@ -181,21 +195,26 @@ func (d *Driver) discardMessages(r *http.Request) (any, error) {
 	if part.destination >= 0 {
 		changes = part.loss.DiscardDestination(part.destination, d.cluster.Get)
 	}
-	if err := d.put(r.Context(), changes...); err != nil {
-		return nil, err
-	}
-	d.o.Log.Info("discarded lost messages", "stream", part.loss.Name, "name", part.Name, "from", part.From, "end", part.End)
-	return nil, nil
+	op := new(operation.Op[httpjson.None])
+	op.Add(func(ctx context.Context) error {
+		if err := d.put(ctx, changes...); err != nil {
+			return err
+		}
+		d.o.Log.Info("discarded lost messages", "stream", part.loss.Name, "name", part.Name, "from", part.From, "end", part.End)
+		return nil
+	}, operation.Change{Action: operation.Delete, Kind: "lost messages", VHost: part.VHost, Name: part.Name,
+		Text: "Permanently delete the lost messages of " + part.Description, Messages: part.Count + part.Open})
+	return op, nil
 }
 
-func (d *Driver) discardChanges(r *http.Request) (any, error) {
-	if err := front.Agreed(r.Context(), d.cluster); err != nil {
-		return nil, err
-	}
+func (d *Driver) planDiscardChanges(r *httpjson.Request, _, _ httpjson.None) (*operation.Op[httpjson.None], error) {
 	_, changes := standby.Losses(d.o.Core.Documents)
 	for _, c := range changes {
-		if strconv.FormatInt(c.Term, 10) == r.PathValue("term") {
-			return nil, d.put(r.Context(), core.Change{Key: c.Key()})
+		if term := strconv.FormatInt(c.Term, 10); term == r.PathValue("term") {
+			op := new(operation.Op[httpjson.None])
+			op.Add(func(ctx context.Context) error { return d.put(ctx, core.Change{Key: c.Key()}) },
+				operation.Change{Action: operation.Delete, Kind: "lost changes", Name: term, Text: "Delete the list of lost changes of term " + term})
+			return op, nil
 		}
 	}
 	return nil, &core.Error{Op: "find lost changes", Name: r.PathValue("term"), Kind: core.NotExist}

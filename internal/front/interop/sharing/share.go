@@ -125,7 +125,7 @@ func (b *Book) Unshare(owner Protocol, name string, with []Protocol, done func(e
 	})
 }
 
-// PlanUnshare finds the views that Unshare would delete, or why it would fail. Call it on the event loop.
+// PlanUnshare finds the views that Unshare would delete, or why it would fail.
 func (b *Book) PlanUnshare(owner Protocol, name string, with []Protocol, done func([]*View, error)) {
 	views := slices.DeleteFunc(slices.Clone(b.All()), func(v *View) bool {
 		return v.Owner != owner || v.Of != name || len(with) > 0 && !slices.Contains(with, v.With)

@@ -132,7 +132,7 @@ func (m *Manager) setReplication(target *reconcile.Target, t *Topic, s *core.Str
 
 // ReplicaSubject describes Kafka's partitions to the cluster's default number of replicas.
 func (m *Manager) ReplicaSubject() replicas.Subject {
-	return replicas.Subject{Name: "Kafka partitions", Source: m.replicaSource, Target: m.target, Resize: m.Resize}
+	return replicas.Subject{Name: "Kafka partitions", KeepsReplicas: true, Source: m.replicaSource, Target: m.target, Resize: m.Resize}
 }
 
 func (m *Manager) replicaSource(s *core.Stream) replicas.Source {
