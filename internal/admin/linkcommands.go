@@ -67,7 +67,8 @@ func runLinkCommand[R any](ctx context.Context, a *Admin, r *httpjson.Request, v
 	if err != nil {
 		return result, withLinkStatus(err)
 	}
-	return result, json.Unmarshal(encoded, &result)
+	err = json.Unmarshal(encoded, &result)
+	return result, err
 }
 
 func describeLinkCommand(verb string, s *health.LinkStatus) operation.Change {

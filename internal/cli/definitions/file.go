@@ -59,7 +59,8 @@ func parseJSON(text []byte) (document any, err error) {
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
-	return document, cmp.Or(err, d.Decode(&document))
+	err = cmp.Or(err, d.Decode(&document))
+	return document, err
 }
 
 func parseYAML(text []byte) (document any, err error) {

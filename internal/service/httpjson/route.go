@@ -166,15 +166,13 @@ func Change[Q, B, R any](s Spec, plan func(*Request, Q, B) (*operation.Op[R], er
 }
 
 func (s *Spec) decodeBody(r *http.Request, body any, decode func(io.Reader, any) error) error {
-	switch body := body.(type) {
-	case *None:
-		return nil
-	case *Binary:
-		body.Reader = r.Body
+	if upload, ok := body.(*Binary); ok {
+		upload.Reader = r.Body
 		return nil
 	}
-	text := bufio.NewReader(r.Body)
-	if _, err := text.Peek(1); err == io.EOF && s.OptionalBody {
+	_, none := body.(*None) // a field such as dry_run must not be ignored there either
+	text := bufio.NewReaderSize(r.Body, 16)
+	if _, err := text.Peek(1); err == io.EOF && (none || s.OptionalBody) {
 		return nil
 	}
 	return decode(text, body)
