@@ -32,6 +32,7 @@ func TestEveryCommandRefusesEmptyValues(t *testing.T) {
 		"user grant":    {"configure", "write", "read"}, "vhost create": {"description"}, "vhost alter": {"description"},
 	}
 	root := program()
+	serve, _, _ := root.Find([]string{"serve"})
 	eachCommand(root, func(path string, cmd *cobra.Command) {
 		refuses := func(args ...string) bool {
 			_, err := checkEmptyValues(root, append(strings.Fields(path), args...))
@@ -40,11 +41,11 @@ func TestEveryCommandRefusesEmptyValues(t *testing.T) {
 		if !refuses("") || !refuses("x", "x", "") || refuses("x", "") == strings.Contains(cmd.Use, "BODY") {
 			t.Errorf("trine %s: only BODY may be an empty argument", path)
 		}
-		hasSettings := cmd.Flag("memory-max") != nil
 		eachFlag(cmd, func(f *pflag.Flag) {
+			isSetting := cmd.Flag("memory-max") != nil && serve.Flag(f.Name) != nil
 			isList := strings.HasSuffix(f.Value.Type(), "Slice")
 			allowed := slices.Contains(mayBeEmpty[path], f.Name) ||
-				hasSettings && (f.DefValue == "" || isList || f.Name == "oauth-scope-prefix")
+				isSetting && (f.DefValue == "" || isList || f.Name == "oauth-scope-prefix")
 			if refuses("--"+f.Name+"=", "--"+f.Name+"=x") == allowed {
 				t.Errorf("trine %s --%s '': refused is %v", path, f.Name, allowed)
 			}

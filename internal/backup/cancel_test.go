@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -114,9 +115,10 @@ func TestRequestsReleaseTheirContexts(t *testing.T) {
 		c.s.open = ctx
 		c.fail("commit", -1, errLost)
 		f := c.backup(Choice{})
-		for _, handle := range []http.HandlerFunc{c.s.create, c.s.restore, withTransferID(c.s.download)} {
-			w := httptest.NewRecorder()
-			handle(w, httptest.NewRequestWithContext(ctx, http.MethodPost, "/?id=a&force=1", bytes.NewReader(f.data)))
+		c.addUsers()
+		for _, request := range []string{"GET ", "POST ?force=1", "GET /download?id=a"} {
+			method, path, _ := strings.Cut(request, " ")
+			w := c.serve("root", httptest.NewRequestWithContext(ctx, method, Path+path, bytes.NewReader(f.data)))
 			expect(t, "status", w.Code, http.StatusOK)
 		}
 		authtest.Must(0, c.s.Write(ctx, Choice{}, io.Discard))

@@ -22,6 +22,7 @@ import (
 	"trine/internal/front/events"
 	"trine/internal/front/fronttest"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/service/auth"
 	"trine/internal/service/auth/authtest"
 	"trine/internal/service/monitor"
 )
@@ -57,6 +58,7 @@ type testCluster struct {
 	after   func(c call, response any) // can edit the response through its pointer
 
 	mu      sync.Mutex
+	gate    *auth.Gate
 	calls   []call
 	offsets map[string]monitor.Progress // what Kafka's coordinators have, by "group topic/partition"
 	resumes bool                        // the Server watches for pending offsets

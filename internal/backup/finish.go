@@ -9,6 +9,7 @@ import (
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/front/reconcile"
+	"trine/internal/service/operation"
 	"trine/internal/util/english"
 )
 
@@ -51,8 +52,14 @@ func (r *restoring) finish(ctx context.Context, c *archive.Contents) (*Restored,
 		done.Messages += s.Messages
 	}
 	r.order = slices.DeleteFunc(r.order, func(st *staged) bool { return gone[st.Number] })
-	if len(r.chosen()) == 0 && !r.wish.All() {
-		return nil, core.Fail("restore", core.NotExist, "no matching topic or queue in the backup; run trine backup list to see its contents")
+	selected, err := r.s.checkIndex(&r.wish, c)
+	if err == nil && r.wish.Confirm != "" {
+		var plan operation.Plan
+		plan.Add(r.s.describeRestore(ctx, &r.wish, selected)...)
+		err = plan.Check(r.wish.Confirm)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if err := r.commit(ctx, done); err != nil {
 		return nil, err
@@ -60,6 +67,7 @@ func (r *restoring) finish(ctx context.Context, c *archive.Contents) (*Restored,
 	r.notes(done)
 	_ = r.s.sync(ctx) // the restore has succeeded; at worst, the notes refer to the previous modes
 	done.Notes = append(done.Notes, r.modeNotes()...)
+	done.Notes = append(done.Notes, r.wish.Unmatched(Summarize(c))...)
 	return done, nil
 }
 

@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"net/http"
-	"strconv"
 
 	"trine/internal/backup/archive"
-	"trine/internal/service/httpjson"
 )
 
 // A request to inspect a backup has the first excerptHead bytes of the file, followed by its end. The index is at the
@@ -44,36 +41,22 @@ func (e *excerpt) ReadAt(b []byte, offset int64) (int, error) {
 	return copy(b, e.head[offset:]), nil
 }
 
-// report reads the index. It does not verify the messages.
-func (e *excerpt) report() (*Report, error) {
+// index reads the index. It does not verify the messages.
+func (e *excerpt) index() (*archive.Contents, error) {
 	header, err := archive.NewReader(bytes.NewReader(e.head)) // detects other formats and versions
 	if err != nil {
 		return nil, err
 	}
 	header.Close()
-	contents, err := archive.ReadContents(e, e.size)
+	return archive.ReadContents(e, e.size)
+}
+
+// Excerpt returns the parts of a backup file from which a node can list its contents and plan its restore.
+func Excerpt(f io.ReaderAt, size int64) ([]byte, error) {
+	tail, err := archive.IndexPosition(f, size)
 	if err != nil {
 		return nil, err
 	}
-	return NewReport(contents), nil
-}
-
-// inspect responds with the Report of a file, or with status 416 if it needs more of the file's end.
-func (s *Server) inspect(w http.ResponseWriter, r *http.Request) {
-	data, err := io.ReadAll(httpjson.LimitBody(w, r, excerptMax))
-	if err != nil {
-		problem(w, http.StatusBadRequest, invalid("inspect backup", "failed to read the request (limit: %d bytes): %v", excerptMax, err))
-		return
-	}
-	size, err := strconv.ParseInt(r.URL.Query().Get("size"), 10, 64)
-	if err != nil || size < int64(len(data)) {
-		problem(w, http.StatusBadRequest, invalid("inspect backup", "size must be the size of the whole file in bytes"))
-		return
-	}
-	report, err := newExcerpt(data, size).report()
-	if errors.Is(err, errOutsideExcerpt) {
-		problem(w, http.StatusRequestedRangeNotSatisfiable, err)
-		return
-	}
-	respond(w, report, err)
+	tail = max(tail, excerptHead)
+	return io.ReadAll(io.MultiReader(io.NewSectionReader(f, 0, excerptHead), io.NewSectionReader(f, tail, size)))
 }

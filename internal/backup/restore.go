@@ -23,14 +23,16 @@ type Wish struct {
 	Choice
 	As    string // the one topic or queue that is chosen gets this name; "": its own
 	Force bool   // what is there already is replaced
+
+	Confirm string // the confirmation of a plan, which the restore must not exceed; optional
 }
 
 // Restored says what was restored.
 type Restored struct {
 	Contents []Summary `json:"contents"`
 	Messages int64     `json:"messages"`
-	Lacks    []string  `json:"lacks"` // what the backup itself lacks of it
-	Notes    []string  `json:"notes"` // what an operator should know
+	Lacks    []string  `json:"lacks" doc:"what was missing from the backup"`
+	Notes    []string  `json:"notes" doc:"consequences that an operator should know"`
 }
 
 // staged is a stream that is being restored.
@@ -58,8 +60,8 @@ type restoring struct {
 	streams  map[uint32]*staged
 	order    []*staged
 	fresh    []*staged // to be defined
-	checked  map[thing]bool
-	inTheWay []string
+	selected map[thing]bool
+	things   []thing // the keys of selected, in order
 	docs     []archive.Document
 	at       gathered               // where consumer groups were
 	back     map[string]core.NodeID // RocketMQ's broker groups whose node is there again
@@ -73,12 +75,11 @@ func (s *Server) Restore(ctx context.Context, wish Wish, in io.Reader) (*Restore
 	if err := s.sync(ctx); err != nil {
 		return nil, err
 	}
-	if _, readOnly := s.c.Cluster().Get(core.ReadOnlyKey); readOnly {
-		return nil, core.Fail("restore", core.Conflict, "this cluster is read-only, because it is not the primary of its standby link; "+
-			"restore the backup on the primary")
+	if err := s.checkRestore(&wish); err != nil {
+		return nil, err
 	}
 	r := &restoring{s: s, wish: wish, run: fmt.Sprintf("%s%016x/", staging, rand.Uint64()),
-		producer: rand.Int64N(convert.RestoredPlain), streams: map[uint32]*staged{}, checked: map[thing]bool{},
+		producer: rand.Int64N(convert.RestoredPlain), streams: map[uint32]*staged{}, selected: map[thing]bool{},
 		at:   gathered{rocket: map[string]rocketCommit{}, kafka: map[groupPartition]groupOffset{}},
 		back: map[string]core.NodeID{}, bare: len(s.things()) == 0}
 	for _, n := range s.c.Cluster().Nodes() {
@@ -89,10 +90,6 @@ func (s *Server) Restore(ctx context.Context, wish Wish, in io.Reader) (*Restore
 	defer r.coder.Close()
 	if len(r.here) == 0 {
 		return nil, core.Fail("restore", core.Unavailable, "no node can host new replicas: every node is drained, down or a witness")
-	}
-	if !r.bare && wish.All() && !wish.Force {
-		return nil, exists(s.things(), "the cluster is not empty", "restore individual topics and queues with --topic and --queue, "+
-			"or overwrite existing ones with --force")
 	}
 	reserved, _ := s.o.Budget.Account().ReserveUpTo(memory.Backup, 0, queuedBytesMax*3/2) // an append copies the batches in flight
 	defer reserved.Release()
@@ -218,14 +215,10 @@ func (r *restoring) stream(st *staged) {
 	st.to = st.Name
 	if r.wish.As != "" && !positions(st.Name) {
 		st.to = t.renamed(st.Name, r.wish.As)
-		t.name = r.wish.As
 	}
-	if t.internal() || r.checked[t] {
-		return
-	}
-	r.checked[t] = true
-	if len(r.s.streamsOf(t)) > 0 {
-		r.inTheWay = append(r.inTheWay, t.String())
+	if !t.internal() && !r.selected[t] {
+		r.selected[t] = true
+		r.things = append(r.things, t)
 	}
 }
 
@@ -249,13 +242,8 @@ func (r *restoring) define(ctx context.Context) error {
 	if len(r.fresh) == 0 {
 		return nil
 	}
-	if len(r.inTheWay) > 0 && !r.wish.Force {
-		return exists(r.inTheWay, "existing topics and queues are not overwritten", "choose another name with --as, or overwrite them "+
-			"with --force")
-	}
-	if things := r.chosen(); r.wish.As != "" && len(things) > 1 {
-		return core.Fail("restore", core.Invalid, "--as requires exactly one topic or queue, but %d are selected: %s",
-			len(things), strings.Join(things, ", "))
+	if err := r.s.checkDestinations(&r.wish, r.things); err != nil { // long before the index arrives
+		return err
 	}
 	fresh := slices.DeleteFunc(r.fresh, func(st *staged) bool { return st.merged })
 	r.fresh = nil
@@ -298,16 +286,6 @@ func (r *restoring) define(ctx context.Context) error {
 // streams with one name if that name was deleted and created again during the backup.
 func (r *restoring) temporaryName(st *staged) string {
 	return fmt.Sprintf("%s%d/%s", r.run, st.Number, st.to)
-}
-
-// chosen gives the things that are restored.
-func (r *restoring) chosen() (all []string) {
-	for _, st := range r.order {
-		if t := owner(st.Name).String(); !positions(st.Name) && !slices.Contains(all, t) {
-			all = append(all, t)
-		}
-	}
-	return all
 }
 
 func (s *Server) put(ctx context.Context, cs ...core.Change) (core.Revision, error) {

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -34,7 +32,6 @@ type Core interface {
 // Options are what a Server needs to know.
 type Options struct {
 	Release string
-	Gate    *auth.Gate
 	Call    auth.Call // how other nodes are asked
 	Offsets Offsets
 	Budget  *socket.Budget                  // the node's memory budget; the default is a separate one
@@ -46,13 +43,9 @@ type Options struct {
 // Offsets has a consumer group go on from there, as survey.Survey.RestoreOffsets does.
 type Offsets func(ctx context.Context, p sharing.Protocol, group string, at []monitor.Progress) error
 
-// Server answers those who back up and restore:
+// Server creates and restores backups. Routes returns its endpoints for users, and ServeHTTP serves other nodes:
 //
-//	GET  /api/trine/v1/backup   an archive; ?topic=PATTERN, ?queue=PATTERN, ?vhost=NAME, ?local_only=1
-//	POST /api/trine/v1/backup   makes what an archive has, gives Restored; the same, ?as=NAME, ?force=1
-//
-// the console (see transfer.go and inspect.go), and other nodes' Servers:
-//
+//	GET  /api/trine/v1/backup/progress/local?id=ID              the Progress of a transfer on this node
 //	GET  /api/trine/v1/backup/unsettled?stream=ID&from=OFFSET   messages.QueueState, of this node's copy
 //	POST /api/trine/v1/backup/keep                              its disk keeps what is settled, for keepFor
 type Server struct {
@@ -69,7 +62,7 @@ type Server struct {
 	resumed    chan struct{} // closed when resume has returned
 }
 
-// Path is where a Server is to be hung, with all below it.
+// Path is the start of the paths of all endpoints.
 const Path = "/api/trine/v1/backup"
 
 // New makes the Server of a node.
@@ -78,12 +71,6 @@ func New(c Core, o Options) *Server {
 	s.queues = messages.QueueQuery{Core: c, Nodes: s.nodes, Route: Path + "/unsettled?", RangesMax: rangesMost, Backup: true}
 	s.o.Budget = cmp.Or(o.Budget, socket.NewBudget(socket.NodeBytesMax))
 	s.open, s.stop = context.WithCancelCause(context.Background())
-	s.mux.HandleFunc("GET "+Path, s.forAdministrators(s.create))
-	s.mux.HandleFunc("POST "+Path, s.forAdministrators(s.restore))
-	s.mux.HandleFunc("GET "+Path+"/download", s.forAdministrators(withTransferID(s.download)))
-	s.mux.HandleFunc("POST "+Path+"/upload", s.forAdministrators(withTransferID(s.upload)))
-	s.mux.HandleFunc("GET "+Path+"/progress", s.forAdministrators(withTransferID(s.reportProgress)))
-	s.mux.HandleFunc("POST "+Path+"/inspect", s.forAdministrators(s.inspect))
 	s.mux.HandleFunc("GET "+Path+"/progress/local", s.forNodes(s.localProgress))
 	s.mux.HandleFunc("GET "+Path+"/unsettled", s.forNodes(s.tellUnsettled))
 	s.mux.HandleFunc("POST "+Path+"/keep", s.forNodes(s.keep))
@@ -99,17 +86,17 @@ func (s *Server) Close() {
 }
 
 // untilClosed gives the context of a request, which ends with the Server too.
-func (s *Server) untilClosed(r *http.Request) (ctx context.Context, cancel func()) {
-	ctx, end := context.WithCancelCause(r.Context())
+func (s *Server) untilClosed(request context.Context) (ctx context.Context, cancel func()) {
+	ctx, end := context.WithCancelCause(request)
 	forget := context.AfterFunc(s.open, func() { end(context.Cause(s.open)) })
 	return ctx, func() { forget(); end(nil) }
 }
 
-// ServeHTTP answers one request.
-func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.ServeHTTP(w, r) }
+// NodeRoutes returns the patterns of the requests that ServeHTTP handles.
+func (s *Server) NodeRoutes() []string { return s.mux.Routes() }
 
-// Routes implements httpjson.Router.
-func (s *Server) Routes() []string { return s.mux.Routes() }
+// ServeHTTP answers a request of another node.
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.ServeHTTP(w, r) }
 
 // problem sends an error response.
 func problem(w http.ResponseWriter, status int, err error) {
@@ -118,25 +105,6 @@ func problem(w http.ResponseWriter, status int, err error) {
 
 func invalid(op, format string, args ...any) error {
 	return core.Fail(op, core.Invalid, format, args...)
-}
-
-func (s *Server) forAdministrators(answer http.HandlerFunc) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		unavailable := func(err error) { problem(w, http.StatusServiceUnavailable, err) }
-		p, ok := httpjson.API{Gate: s.o.Gate, Cluster: s.c.Cluster()}.Authenticate(w, r, unavailable)
-		if !ok {
-			return
-		}
-		switch err := s.o.Gate.Check(p, auth.Need{Resource: auth.Resource{Type: auth.Cluster}, Op: auth.Alter}); core.KindOf(err) {
-		case core.OK:
-			answer(w, r)
-		case core.Denied:
-			auth.RecordDenial(r, err)
-			problem(w, http.StatusForbidden, err)
-		default:
-			unavailable(err)
-		}
-	}
 }
 
 func (s *Server) forNodes(answer func(r *http.Request) (any, error)) http.HandlerFunc {
@@ -152,62 +120,6 @@ func (s *Server) forNodes(answer func(r *http.Request) (any, error)) http.Handle
 		}
 		_ = json.NewEncoder(w).Encode(v)
 	}
-}
-
-// choiceOf reads what a request wants.
-func choiceOf(r *http.Request) (Choice, error) {
-	q := r.URL.Query()
-	c := Choice{Topics: q["topic"], Queues: q["queue"], Host: q.Get("vhost"), LocalOnly: q.Get("local_only") != ""}
-	return c, c.Check()
-}
-
-// checkBackup returns what a request selects, or the reason why that cannot be backed up now.
-func (s *Server) checkBackup(r *http.Request) (Choice, error) {
-	choice, err := choiceOf(r)
-	if err != nil {
-		return choice, err
-	}
-	if err := s.sync(r.Context()); err != nil {
-		return choice, err
-	}
-	if !choice.All() && !slices.ContainsFunc(s.c.Streams().List(""), func(st *core.Stream) bool {
-		return choice.takesStream(st.Name) && !positions(st.Name)
-	}) {
-		return choice, core.Fail("back up", core.NotExist, "the cluster has no %s", strings.Join(choice.words(), " or "))
-	}
-	return choice, s.checkNodes(r.Context())
-}
-
-func (s *Server) create(w http.ResponseWriter, r *http.Request) {
-	choice, err := s.checkBackup(r)
-	if err != nil {
-		problem(w, statusOf(err), err)
-		return
-	}
-	w.Header().Set("Content-Type", "application/octet-stream")
-	ctx, cancel := s.untilClosed(r)
-	defer cancel()
-	s.announceRemoteSize(ctx, w, &choice)
-	if err := s.Write(ctx, choice, w); err != nil {
-		s.o.Log.Warn("backup failed", "err", err)
-	}
-}
-
-func (s *Server) restore(w http.ResponseWriter, r *http.Request) {
-	restored, err := s.restoreFrom(r, r.Body)
-	respond(w, restored, err)
-}
-
-func statusOf(err error) int {
-	switch core.KindOf(err) {
-	case core.Invalid:
-		return http.StatusBadRequest
-	case core.NotExist:
-		return http.StatusNotFound
-	case core.Exist, core.Conflict:
-		return http.StatusConflict
-	}
-	return http.StatusServiceUnavailable
 }
 
 // answerMax is how long the node is waited for.

@@ -16,10 +16,11 @@ type Report struct {
 	Begun    time.Time `json:"begun"`
 	Ended    time.Time `json:"ended"`
 	Release  string    `json:"release"`
-	Only     []string  `json:"only,omitempty"` // the selection, unless the whole cluster was backed up
+	Only     []string  `json:"only,omitempty" doc:"the selection, unless the whole cluster was backed up"`
 	Contents []Summary `json:"contents"`
 	Messages int64     `json:"messages"`
-	Lacks    []string  `json:"lacks"`
+	Lacks    []string  `json:"lacks" doc:"what could not be read, and why"`
+	Notes    []string  `json:"notes,omitempty" doc:"the selected names that matched nothing"`
 
 	unread []archive.Held // the streams that could not be read completely
 }
@@ -58,11 +59,11 @@ func (r *Report) Unread(wanted *Choice) []string {
 	return Lacks(&archive.Contents{Streams: selected})
 }
 
-// Unmatched describes the names and patterns of c that select nothing in contents.
+// Unmatched returns a note for each name or pattern of c that selects nothing in contents. It is usually misspelled.
 func (c *Choice) Unmatched(contents []Summary) (unmatched []string) {
 	check := func(one Choice) {
 		if !one.matchesAny(contents) {
-			unmatched = append(unmatched, one.words()...)
+			unmatched = append(unmatched, "the backup has no "+one.words()[0])
 		}
 	}
 	for _, pattern := range c.Topics {
@@ -75,20 +76,24 @@ func (c *Choice) Unmatched(contents []Summary) (unmatched []string) {
 }
 
 func (c *Choice) matchesAny(contents []Summary) bool {
-	return slices.ContainsFunc(contents, func(s Summary) bool { return c.takes(thing{interop.Protocol(s.Protocol), s.Kind, s.Host, s.Name}) })
+	return slices.ContainsFunc(contents, func(s Summary) bool { return c.takes(s.thing()) })
 }
 
 // Summary is one topic or queue in a backup.
 type Summary struct {
-	Kind     string `json:"kind"` // topic or queue
+	Kind     string `json:"kind" enum:"topic,queue"`
 	Protocol string `json:"protocol"`
 	Host     string `json:"vhost,omitempty"`
 	Name     string `json:"name"`
-	Parts    int    `json:"parts"` // partitions or queues
+	Parts    int    `json:"parts" doc:"the number of partitions or queues"`
 	Messages int64  `json:"messages"`
 	Bytes    int64  `json:"bytes"`
-	Omitted  int64  `json:"omitted_offsets,omitempty"` // left out because only tiered storage had them
+	Omitted  int64  `json:"omitted_offsets,omitempty" doc:"offsets that were left out because only tiered storage had them"`
+
+	Unreadable bool `json:"unreadable,omitempty" doc:"whether the queue or a partition has no messages because it could not be read"`
 }
+
+func (s *Summary) thing() thing { return thing{interop.Protocol(s.Protocol), s.Kind, s.Host, s.Name} }
 
 // Summarize gives what users know of a backup's contents, by kind and name. What brokers keep for
 // themselves is not among it.
@@ -112,6 +117,7 @@ func Summarize(c *archive.Contents) []Summary {
 		s.Messages += h.Records
 		s.Bytes += h.Bytes
 		s.Omitted += int64(h.Omitted)
+		s.Unreadable = s.Unreadable || h.Lacks != "" && h.Records == 0
 	}
 	slices.SortFunc(all, func(a, b Summary) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Host, b.Host), cmp.Compare(a.Name, b.Name))

@@ -19,8 +19,8 @@ func TestReportListsTopicsAndQueuesAndWhatIsMissing(t *testing.T) {
 		{Name: mail},
 		{Name: rocketOffsets, Records: 100, Lacks: "down"},
 	}})
-	expect(t, "contents", r.Contents, []Summary{{"queue", "amqp", "/", "mail", 1, 0, 0, 0}, {"queue", "amqp", "shop", "a", 1, 3, 0, 0},
-		{"topic", "kafka", "", "jobs", 2, 6, 60, 3}, {"topic", "rocketmq", "", "trades", 1, 1, 10, 0}})
+	expect(t, "contents", r.Contents, []Summary{{"queue", "amqp", "/", "mail", 1, 0, 0, 0, false}, {"queue", "amqp", "shop", "a", 1, 3, 0, 0, false},
+		{"topic", "kafka", "", "jobs", 2, 6, 60, 3, false}, {"topic", "rocketmq", "", "trades", 1, 1, 10, 0, false}})
 	r.Contents = nil
 	expect(t, "report", string(authtest.Must(json.Marshal(r))), `{"begun":"1970-01-01T00:00:01Z","ended":"1970-01-01T00:00:02Z","release":"1.0",`+
 		`"contents":null,"messages":10,"lacks":["queue a in virtual host shop: down","kafka topic jobs, 1: late",`+

@@ -3,8 +3,6 @@ package backup
 import (
 	"bytes"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -73,6 +71,7 @@ func TestResponseAnnouncesHowMuchIsReadFromTheBucket(t *testing.T) {
 				}
 			}
 		}
+		c.addUsers()
 		survey := monitor.New(c.s.c, c.s.nodes, nil, nil)
 		defer survey.Close()
 		for _, row := range []struct {
@@ -81,8 +80,7 @@ func TestResponseAnnouncesHowMuchIsReadFromTheBucket(t *testing.T) {
 			want  string
 		}{{"", nil, "300"}, {"topic=jobs", nil, "200"}, {"topic=local", nil, ""}, {"local_only=1", nil, ""}, {"", errRefused, ""}} {
 			c.s.o.Survey = func() (*monitor.Survey, error) { return survey, row.err }
-			w := httptest.NewRecorder()
-			c.s.create(w, httptest.NewRequest(http.MethodGet, Path+"?"+row.query, nil))
+			w := c.request("root", "GET ?"+row.query, nil)
 			expect(t, row, fmt.Sprint(w.Result().Header.Get(RemoteBytesHeader), w.Flushed), fmt.Sprint(row.want, row.want != ""))
 		}
 	})

@@ -1,12 +1,10 @@
 package backup
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"regexp"
 	"slices"
@@ -17,6 +15,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/service/httpjson"
+	"trine/internal/service/operation"
 	"trine/internal/util/uptime"
 )
 
@@ -34,11 +33,11 @@ const FileSuffix = ".trinebackup"
 // Progress is the state of a download or an upload. A web page cannot observe a file that the browser saves, and
 // browsers may discard a response that arrives during an upload, so the console polls for it.
 type Progress struct {
-	Bytes    int64     `json:"bytes"`
+	Bytes    int64     `json:"bytes" doc:"bytes that have been transferred"`
 	Done     bool      `json:"done"`
 	Error    string    `json:"error,omitempty"`
-	Backup   *Report   `json:"backup,omitempty"`   // the result of a download
-	Restored *Restored `json:"restored,omitempty"` // the result of an upload
+	Backup   *Report   `json:"backup,omitempty" doc:"the result of a download"`
+	Restored *Restored `json:"restored,omitempty" doc:"the result of an upload"`
 }
 
 // transfer is one download or upload.
@@ -122,95 +121,105 @@ type ioFunc func([]byte) (int, error)
 func (f ioFunc) Read(b []byte) (int, error)  { return f(b) }
 func (f ioFunc) Write(b []byte) (int, error) { return f(b) }
 
-// withTransferID rejects requests without a valid parameter id.
-func withTransferID(handle func(w http.ResponseWriter, r *http.Request, id string)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		id := r.URL.Query().Get("id")
-		if !transferID.MatchString(id) {
-			problem(w, http.StatusBadRequest, invalid("transfer backup", "id must have 1 to 64 letters, digits, - or _"))
-			return
-		}
-		w.Header().Set("Cache-Control", "no-store")
-		handle(w, r, id)
+type transferQuery struct {
+	ID string `query:"id" required:"true" doc:"a name for the transfer that you choose: 1 to 64 letters, digits, - or _"`
+}
+
+func (q transferQuery) check() error {
+	if !transferID.MatchString(q.ID) {
+		return invalid("transfer backup", "id must have 1 to 64 letters, digits, - or _")
 	}
+	return nil
+}
+
+type downloadQuery struct {
+	transferQuery
+	backupQuery
 }
 
 // download sends a compressed backup as a file.
-func (s *Server) download(w http.ResponseWriter, r *http.Request, id string) {
-	t := s.transfers.start(id)
-	choice, err := s.checkBackup(r)
-	if err != nil {
+func (s *Server) download(w http.ResponseWriter, r *httpjson.Request, q downloadQuery) error {
+	if err := q.check(); err != nil {
+		return err
+	}
+	ctx, cancel := s.untilClosed(r.Context())
+	defer cancel()
+	w.Header().Set("Cache-Control", "no-store")
+	t, choice := s.transfers.start(q.ID), q.choice()
+	if err := s.checkBackup(ctx, &choice); err != nil {
 		t.finish(Progress{}, err)
-		problem(w, statusOf(err), err)
-		return
+		return err
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Disposition", fmt.Sprintf("attachment; filename=%q", FileName(front.Time(s.c.Cluster()))))
 	_ = http.NewResponseController(w).Flush() // shows the download at once; a failure also fails the next write
-	ctx, cancel := s.untilClosed(r)
-	defer cancel()
 	contents, err := s.write(ctx, choice, t.metered(w.Write), true)
 	if err != nil {
 		s.o.Log.Warn("backup failed", "err", err)
 		t.finish(Progress{}, err)
 		panic(http.ErrAbortHandler) // otherwise the browser would keep the partial file as if it were complete
 	}
-	t.finish(Progress{Backup: NewReport(contents)}, nil)
+	report := NewReport(contents)
+	report.Notes = choice.Unmatched(report.Contents)
+	t.finish(Progress{Backup: report}, nil)
+	return nil
 }
 
-// upload restores a backup like restore, and records its progress.
-func (s *Server) upload(w http.ResponseWriter, r *http.Request, id string) {
-	t := s.transfers.start(id)
-	restored, err := s.restoreFrom(r, t.metered(r.Body.Read))
-	disconnected := r.Context().Err() != nil || errors.Is(err, archive.ErrCut)
-	if received := t.snapshot().Bytes; err != nil && disconnected && received < r.ContentLength {
-		err = invalid("restore", "the upload was interrupted after %d of %d bytes; nothing was changed", received, r.ContentLength)
-	}
-	t.finish(Progress{Restored: restored}, err)
-	respond(w, restored, err)
+type uploadQuery struct {
+	transferQuery
+	restoreQuery
 }
 
-// restoreFrom restores what the request's parameters select from the archive in body.
-func (s *Server) restoreFrom(r *http.Request, body io.Reader) (*Restored, error) {
-	choice, err := choiceOf(r)
-	if err != nil {
+// upload is like restore, but records the progress.
+func (s *Server) upload(r *httpjson.Request, q uploadQuery, body httpjson.Binary) (*operation.Op[*Restored], error) {
+	if err := q.check(); err != nil {
 		return nil, err
 	}
-	ctx, cancel := s.untilClosed(r)
-	defer cancel()
-	q := r.URL.Query()
-	wish := Wish{Choice: choice, As: q.Get("as"), Force: q.Get("force") != ""}
-	restored, err := s.Restore(ctx, wish, bufio.NewReaderSize(body, 64<<10))
-	if err != nil {
-		s.o.Log.Warn("restore failed", "err", err)
+	if r.Planning.DryRun {
+		return s.restore(r, q.restoreQuery, body)
 	}
-	return restored, err
+	op := new(operation.Op[*Restored])
+	op.Add(func(ctx context.Context) error {
+		t := s.transfers.start(q.ID)
+		restore, err := s.restore(r, q.restoreQuery, httpjson.Binary{Reader: t.metered(body.Read)})
+		if err == nil {
+			err = restore.Apply(ctx)
+			op.Result = restore.Result
+		}
+		disconnected := ctx.Err() != nil || errors.Is(err, archive.ErrCut)
+		if received := t.snapshot().Bytes; err != nil && disconnected && received < r.ContentLength {
+			err = invalid("restore", "the upload was interrupted after %d of %d bytes; nothing was changed", received, r.ContentLength)
+		}
+		t.finish(Progress{Restored: op.Result}, err)
+		return err
+	})
+	return op, nil
 }
 
-// respond sends the result as JSON, or the error.
-func respond(w http.ResponseWriter, result any, err error) {
-	if err != nil {
-		problem(w, statusOf(err), err)
-		return
-	}
+// respond sends the result as JSON.
+func respond(w http.ResponseWriter, result any) {
 	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
 	_ = json.NewEncoder(w).Encode(result) // fails only if the client is gone
 }
 
 // reportProgress responds with the progress of a transfer on any node, because a load balancer may have sent the
 // transfer and this request to different nodes.
-func (s *Server) reportProgress(w http.ResponseWriter, r *http.Request, id string) {
-	p := s.transfers.progress(id)
+func (s *Server) reportProgress(w http.ResponseWriter, r *httpjson.Request, q transferQuery) error {
+	if err := q.check(); err != nil {
+		return err
+	}
+	p := s.transfers.progress(q.ID)
 	for _, n := range s.c.Cluster().Nodes() {
 		if p == nil && n.Alive && !n.Self {
-			p = s.progressOn(r.Context(), n, id)
+			p = s.progressOn(r.Context(), n, q.ID)
 		}
 	}
 	if p == nil {
-		problem(w, http.StatusNotFound, core.Fail("get backup progress", core.NotExist, "no reachable node has a transfer %q", id))
-		return
+		return core.Fail("get backup progress", core.NotExist, "no reachable node has a transfer %q", q.ID)
 	}
-	respond(w, p, nil)
+	respond(w, p)
+	return nil
 }
 
 // progressOn returns nil if the node does not know the transfer or does not respond.

@@ -18,6 +18,7 @@ import (
 	"trine/internal/backup/archive"
 	"trine/internal/core"
 	"trine/internal/service/auth/authtest"
+	"trine/internal/service/httpjson"
 )
 
 func TestDownloadIsCompleteOrFailsVisiblyWhicheverStepFails(t *testing.T) {
@@ -31,7 +32,10 @@ func TestDownloadIsCompleteOrFailsVisiblyWhicheverStepFails(t *testing.T) {
 			w, name := httptest.NewRecorder(), time.Now().UTC().Format("2006-01-02T15-04-05Z")
 			aborted := func() (aborted bool) {
 				defer func() { aborted = recover() == http.ErrAbortHandler }()
-				withTransferID(c.s.download)(w, httptest.NewRequest(http.MethodGet, "/?id=a", nil))
+				r := &httpjson.Request{Request: httptest.NewRequest(http.MethodGet, "/", nil)}
+				if err := c.s.download(w, r, downloadQuery{transferQuery: transferQuery{"a"}}); err != nil {
+					problem(w, httpjson.Status(err), err)
+				}
 				return false
 			}()
 			p, size := c.s.transfers.progress("a"), int64(w.Body.Len())
@@ -68,18 +72,18 @@ func TestUploadReportsItsResultOrItsInterruption(t *testing.T) {
 		file = file[:len(file)-row.missing]
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", io.MultiReader(bytes.NewReader(file), ioFunc(func([]byte) (int, error) {
+		r := httptest.NewRequestWithContext(ctx, http.MethodPost, Path+"/upload?id=a", io.MultiReader(bytes.NewReader(file), ioFunc(func([]byte) (int, error) {
 			if row.canceled {
 				cancel()
 			}
 			return 0, cmp.Or(row.failure, io.EOF)
 		})))
 		r.ContentLength = int64(len(file) + row.announced)
-		w := httptest.NewRecorder()
-		c.s.upload(w, r, "a")
+		c.addUsers()
+		w := c.serve("root", r)
 		p := c.s.transfers.progress("a")
 		expect(t, "progress", fmt.Sprint(w.Code, p.Done, p.Bytes, p.Restored != nil, p.Error == ""), fmt.Sprint(row.status, true, len(file), row.err == "", row.err == ""))
-		if !strings.Contains(p.Error, row.err) || !strings.Contains(w.Body.String(), cmp.Or(row.err, `"messages":1`)) {
+		if !strings.Contains(p.Error, row.err) || !strings.Contains(w.Body.String(), cmp.Or(row.err, `"messages": 1`)) {
 			t.Errorf("got %s and the progress %+v, want %q", w.Body, p, row.err)
 		}
 	})
@@ -121,8 +125,8 @@ func TestProgressIsFoundOnAnyNode(t *testing.T) {
 		if row.on == 1 {
 			c.s.transfers.start("a").finish(Progress{}, nil)
 		}
-		w := httptest.NewRecorder()
-		c.s.reportProgress(w, httptest.NewRequest(http.MethodGet, "/", nil), "a")
+		c.addUsers()
+		w := c.request("root", "GET /progress?id=a", nil)
 		var p Progress
 		authtest.Must(0, json.NewDecoder(w.Body).Decode(&p))
 		expect(t, "response", fmt.Sprint(w.Code, p.Done, c.called("ask"), w.Body.Len()), row.want+" 0")

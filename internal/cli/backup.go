@@ -55,13 +55,6 @@ func (c *chosen) choice() *backup.Choice {
 	return &backup.Choice{Topics: c.topics, Queues: c.queues, Host: c.host}
 }
 
-// warnUnmatched reports the names and patterns that select nothing in contents, which are usually misspelled.
-func (c *chosen) warnUnmatched(contents []backup.Summary) {
-	for _, name := range c.choice().Unmatched(contents) {
-		term.Warn("the backup has no %s", term.Text(name))
-	}
-}
-
 func (c *chosen) query() url.Values {
 	q := url.Values{"topic": c.topics, "queue": c.queues}
 	if c.host != "" {
@@ -74,7 +67,7 @@ func backupCreateCommand() *cobra.Command {
 	var c client
 	var only chosen
 	var plain, localOnly, asJSON bool
-	var rate int
+	var rate transferRate
 	cmd := &cobra.Command{
 		Use:   "create FILE|DIRECTORY|-",
 		Short: "Back up a running cluster",
@@ -115,7 +108,10 @@ func backupCreateCommand() *cobra.Command {
 				return err
 			}
 			report := backup.NewReport(contents)
-			only.warnUnmatched(report.Contents)
+			report.Notes = only.choice().Unmatched(report.Contents)
+			for _, note := range report.Notes {
+				term.Warn("%s", term.Text(note))
+			}
 			return reported(&wrote{File: out.path, Report: report, Bytes: out.size}, asJSON, out.path == "-")
 		},
 	}
@@ -123,7 +119,7 @@ func backupCreateCommand() *cobra.Command {
 	only.flags(cmd, "back up")
 	cmd.Flags().BoolVar(&localOnly, "local-only", false, "omit the messages that are only in tiered storage")
 	cmd.Flags().BoolVar(&plain, "uncompressed", false, "disable zstd compression")
-	cmd.Flags().IntVar(&rate, "rate", backup.DefaultRate, "maximum transfer rate in MB/s, to limit the impact on clients (0: unlimited)")
+	rate.flag(cmd)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
@@ -382,8 +378,9 @@ func backupsIn(dir string) ([]string, error) {
 func backupListCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:   "list FILE|DIRECTORY",
-		Short: "List the contents of a backup, or the backups in a directory",
+		Use:     "list FILE|DIRECTORY",
+		Aliases: []string{"ls"},
+		Short:   "List the contents of a backup, or the backups in a directory",
 		Long: "List the contents of a backup, or the backups in a directory. Only the index of each backup is read;\n" +
 			"use trine backup verify to check the data.",
 		Args: term.OneArg("a backup file or directory", "/var/backups/trine/"),

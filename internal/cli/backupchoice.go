@@ -57,6 +57,6 @@ func chooseLast(files []string, wanted *backup.Choice, remark string) (string, e
 			}
 		}
 	}
-	fmt.Fprintf(term.Stderr, "Restoring %s.\n", term.Text(file+remark))
+	fmt.Fprintf(term.Stderr, "Using %s.\n", term.Text(file+remark))
 	return file, nil
 }

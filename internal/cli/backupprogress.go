@@ -4,11 +4,36 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strconv"
 	"time"
 
+	"github.com/spf13/cobra"
+
+	"trine/internal/backup"
 	"trine/internal/cli/term"
 	"trine/internal/util/ctxtime"
 )
+
+// transferRate is the value of --rate, in bytes per second.
+type transferRate int64
+
+func (r *transferRate) flag(cmd *cobra.Command) {
+	*r = backup.DefaultRate * 1e6
+	cmd.Flags().Var(r, "rate", "maximum bytes per second, to limit the impact on clients; a number without a unit is in MB (0: unlimited)")
+}
+
+func (r *transferRate) Set(text string) error {
+	if _, err := strconv.ParseFloat(text, 64); err == nil {
+		text += "MB"
+	}
+	size, err := term.ParseSize(text)
+	*r = transferRate(size)
+	return err
+}
+
+func (r *transferRate) String() string { return fmt.Sprint(float64(*r)/1e6, "MB") }
+
+func (*transferRate) Type() string { return "size" }
 
 // progress says on a terminal how far a transfer is, and keeps it below a rate.
 type progress struct {
@@ -28,8 +53,8 @@ func (p *progress) of(f *os.File) *progress {
 	return p
 }
 
-func newProgress(did string, megabytes int) *progress {
-	p := &progress{did: did, rate: int64(megabytes) * 1e6, began: time.Now()}
+func newProgress(did string, rate transferRate) *progress {
+	p := &progress{did: did, rate: int64(rate), began: time.Now()}
 	if term.ShowsProgress() {
 		p.shown = p.began
 	}

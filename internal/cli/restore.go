@@ -2,20 +2,28 @@ package cli
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"net/url"
 	"os"
+	"slices"
+	"strconv"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"trine/internal/backup"
 	"trine/internal/backup/archive"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/service/operation"
 )
 
 // allOrNothing is what is known about a restore whose result did not arrive.
@@ -26,8 +34,8 @@ func backupRestoreCommand() *cobra.Command {
 	var c client
 	var only chosen
 	var as string
-	var force, asJSON bool
-	var rate int
+	var force bool
+	var rate transferRate
 	cmd := &cobra.Command{
 		Use:   "restore FILE|DIRECTORY|-",
 		Short: "Restore a backup into a running cluster",
@@ -37,54 +45,87 @@ func backupRestoreCommand() *cobra.Command {
 			"messages with their original offsets. If the cluster already has data, use --topic and --queue to select\n" +
 			"the topics and queues to restore.\n\n" +
 			"Clients see no changes until the whole backup has been transferred and verified. If the restore is\n" +
-			"interrupted, run it again.",
+			"interrupted, run it again. Use --dry-run to see what --force would delete.",
 		Example: "  trine backup restore /var/backups/trine/\n  trine backup restore /var/backups/trine/ --topic orders " +
 			"--as orders-old\n  ssh backups 'cat today.trinebackup' | trine backup restore -",
 		Args: term.OneArg("a backup file or directory", "/var/backups/trine/"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			ctx, stop := term.UntilInterrupted()
-			defer stop()
-			f, err := openVerifiedBackup(args[0], only.choice())
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			q := only.query()
-			if as != "" {
-				q.Set("as", as)
-			}
-			if force {
-				q.Set("force", "1")
-			}
-			p := newProgress("restored", rate).of(f)
-			resp, err := c.Send(ctx, c.Uploader(0), http.MethodPost, "backup", q, &sending{f, ctx, p, 0})
-			p.end()
-			if err != nil {
-				if ctx.Err() != nil {
-					err = errors.New("interrupted: " + allOrNothing)
-				} else if errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF) {
-					err = fmt.Errorf("lost the connection to the node at %s: %s", c.At, allOrNothing)
-				}
-				return err
-			}
-			defer resp.Body.Close()
-			var r backup.Restored
-			if err := json.NewDecoder(resp.Body).Decode(&r); err != nil {
-				return fmt.Errorf("failed to read the restore result from the node at %s: %w", c.At, err)
-			}
-			if as == "" { // the result has the new name
-				only.warnUnmatched(r.Contents)
-			}
-			return restored(&r, asJSON)
-		},
+	}
+	changer := c.Changer(cmd, remote.Destroys)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		f, err := openVerifiedBackup(args[0], only.choice())
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		q := only.query()
+		if as != "" {
+			q.Set("as", as)
+		}
+		if force {
+			q.Set("force", "1")
+		}
+		var r backup.Restored
+		changer.Output = &r
+		err = changer.Run(func(io.Writer) { printRestored(&r, changer.Plan.Warnings) }, remote.Request{Path: "backup", Query: q,
+			Plan: func(path string, p *operation.Plan) error { return c.planRestore(path, q, f, changer.DryRun, p) },
+			Send: func(q url.Values) error { return c.restore(q, f, rate, &r) }})
+		return cmp.Or(err, lacking(r.Lacks))
 	}
 	c.Flags(cmd)
 	only.flags(cmd, "restore")
 	cmd.Flags().StringVar(&as, "as", "", "new name for the restored topic or queue (select exactly one)")
 	cmd.Flags().BoolVar(&force, "force", false, "overwrite existing topics and queues")
-	cmd.Flags().IntVar(&rate, "rate", backup.DefaultRate, "maximum transfer rate in MB/s, to limit the impact on clients (0: unlimited)")
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
+	rate.flag(cmd)
 	return cmd
+}
+
+// planRestore requests the plan. Of a file, it sends only the ends. A pipe can be read only once, so only a dry run sends it.
+func (c *client) planRestore(path string, q url.Values, f *os.File, dryRun bool, p *operation.Plan) error {
+	if f == os.Stdin && !dryRun {
+		p.Add(operation.Change{Action: operation.Run, Text: "Restore the backup on standard input"})
+		return nil
+	}
+	if f == os.Stdin {
+		return c.upload(context.Background(), path, q, f, p)
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	excerpt, err := backup.Excerpt(f, info.Size())
+	if err != nil {
+		return err
+	}
+	q = maps.Clone(q)
+	q.Set("size", strconv.FormatInt(info.Size(), 10))
+	return c.upload(context.Background(), path, q, bytes.NewReader(excerpt), p)
+}
+
+func (c *client) restore(q url.Values, f *os.File, rate transferRate, r *backup.Restored) error {
+	ctx, stop := term.UntilInterrupted()
+	defer stop()
+	p := newProgress("restored", rate).of(f)
+	defer p.end()
+	switch err := c.upload(ctx, "backup", q, &sending{f, ctx, p, 0}, r); {
+	case err != nil && ctx.Err() != nil:
+		return errors.New("interrupted: " + allOrNothing)
+	case errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF):
+		return fmt.Errorf("lost the connection to the node at %s: %s", c.At, allOrNothing)
+	default:
+		return err
+	}
+}
+
+func (c *client) upload(ctx context.Context, path string, q url.Values, body io.Reader, result any) error {
+	resp, err := c.Send(ctx, c.Uploader(0), http.MethodPost, path, q, body)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if err := json.NewDecoder(resp.Body).Decode(result); err != nil {
+		return fmt.Errorf("failed to read the response of the node at %s: %w", c.At, err)
+	}
+	return nil
 }
 
 // openVerifiedBackup opens the backup to restore. It verifies a file first, so that nothing is sent if that is corrupt.
@@ -122,18 +163,13 @@ func (s *sending) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// restored says what was restored.
-func restored(r *backup.Restored, asJSON bool) error {
-	if asJSON {
-		if err := term.PrintJSON(r); err != nil {
-			return err
-		}
-		return lacking(r.Lacks)
-	}
+// printRestored prints the result, without the notes that were already printed as warnings.
+func printRestored(r *backup.Restored, warnings []string) {
 	w := wrote{Report: &backup.Report{Contents: r.Contents, Messages: r.Messages}}
 	term.Printf("Restored %s.\n", w.line())
 	for _, n := range r.Notes {
-		term.Println("Note:", term.Text(n)+".")
+		if !slices.Contains(warnings, n) {
+			term.Println("Note:", term.Text(n)+".")
+		}
 	}
-	return lacking(r.Lacks)
 }

@@ -186,9 +186,11 @@ func (s *server) runLinks() {
 
 // serveBackups answers those who back up and restore.
 func (s *server) serveBackups() {
-	b := backup.New(s.seam, backup.Options{Release: s.release, Gate: s.host.Gate, Call: s.node.Call, Log: s.log,
+	b := backup.New(s.seam, backup.Options{Release: s.release, Call: s.node.Call, Log: s.log,
 		Offsets: s.admin.RestoreOffsets, Budget: s.budget, Survey: s.admin.Survey, Bucket: s.tier.Configured()})
 	s.host.Closing(b.Close)
-	s.admin.Handle(backup.Path, b)
-	s.admin.Handle(backup.Path+"/", b)
+	s.admin.Route(b.Routes()...)
+	for _, pattern := range b.NodeRoutes() {
+		s.admin.Handle(pattern, b)
+	}
 }

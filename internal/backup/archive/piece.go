@@ -245,19 +245,9 @@ func position(t []byte) (int64, bool) {
 
 // ReadContents gives the contents of an archive of so many bytes without reading what stands before them.
 func ReadContents(f io.ReaderAt, size int64) (*Contents, error) {
-	var t [tailBytes]byte
-	if size < headBytes+pieceBytes+tailBytes {
-		return nil, damaged(ErrCut, "only %d bytes found", size)
-	}
-	if _, err := f.ReadAt(t[:4], 0); err != nil || string(t[:4]) != headMagic {
-		return nil, damaged(err, "not a Trine backup")
-	}
-	if _, err := f.ReadAt(t[:], size-tailBytes); err != nil {
-		return nil, damaged(err, "cannot read the trailer")
-	}
-	at, ok := position(t[:])
-	if !ok || at < headBytes || at > size-tailBytes-pieceBytes {
-		return nil, damaged(ErrCut, "only %d bytes found", size)
+	at, err := IndexPosition(f, size)
+	if err != nil {
+		return nil, err
 	}
 	a := &Reader{r: io.NewSectionReader(f, at, size-at), at: at}
 	var h [8]byte
@@ -265,7 +255,6 @@ func ReadContents(f io.ReaderAt, size int64) (*Contents, error) {
 		return nil, damaged(err, "cannot read the index")
 	}
 	a.number = binary.BigEndian.Uint64(h[:])
-	var err error
 	if a.unpacker, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1),
 		zstd.WithDecoderMaxMemory(packedMax)); err != nil {
 		return nil, err
@@ -280,4 +269,23 @@ func ReadContents(f io.ReaderAt, size int64) (*Contents, error) {
 	}
 	var c Contents
 	return &c, Decode(data, c.Fields)
+}
+
+// IndexPosition returns where the index of a backup file begins.
+func IndexPosition(f io.ReaderAt, size int64) (int64, error) {
+	var t [tailBytes]byte
+	if size < headBytes+pieceBytes+tailBytes {
+		return 0, damaged(ErrCut, "only %d bytes found", size)
+	}
+	if _, err := f.ReadAt(t[:4], 0); err != nil || string(t[:4]) != headMagic {
+		return 0, damaged(err, "not a Trine backup")
+	}
+	if _, err := f.ReadAt(t[:], size-tailBytes); err != nil {
+		return 0, damaged(err, "cannot read the trailer")
+	}
+	at, ok := position(t[:])
+	if !ok || at < headBytes || at > size-tailBytes-pieceBytes {
+		return 0, damaged(ErrCut, "only %d bytes found", size)
+	}
+	return at, nil
 }

@@ -35,6 +35,8 @@ type Request struct {
 
 	// Send, if it is set, applies the request instead of Client.Call. Its query has the confirmation.
 	Send func(query url.Values) error
+	// Plan, if it is set, gets the plan instead of Client.Call, for an upload or a local change. path is that of the dry run.
+	Plan func(path string, p *operation.Plan) error
 }
 
 // Changer runs a command that changes something, in the same way for all commands: it requests the plan, shows it, asks
@@ -159,8 +161,11 @@ func (ch *Changer) plan(requests []Request) (planned []plannedRequest, err error
 		if !inRabbitAPI {
 			path = strings.TrimPrefix(httpjson.Prefix, "/api/") + path
 		}
+		if r.Plan == nil {
+			r.Plan = func(path string, p *operation.Plan) error { return ch.client.Call(r.Method, path, r.Query, r.Body, p) }
+		}
 		var p operation.Plan
-		err := ch.client.Call(r.Method, httpjson.PlanPrefix+path, r.Query, r.Body, &p)
+		err := r.Plan(httpjson.PlanPrefix+path, &p)
 		refusal, _ := errors.AsType[*Refusal](err)
 		switch {
 		case refusal != nil && refusal.TooOld && !ch.DryRun: // a rolling upgrade needs the commands for nodes of both releases

@@ -139,7 +139,7 @@ function contents(page, items) {
     columns: [
       { name: 'Name', cell: item => html`${item.name} <small>${item.vhost === '/' ? nothing : item.vhost}</small>` },
       { name: 'Type', wide: true, cell: item => `${protocols[item.protocol] ?? item.protocol} ${item.kind}` },
-      { name: 'Messages', number: true, cell: item => count(item.messages) },
+      { name: 'Messages', number: true, cell: item => (item.unreadable ? 'incomplete' : count(item.messages)) },
       { name: 'Size', number: true, wide: true, cell: item => bytes(item.bytes) },
       { name: '', number: true, cell: button },
     ],
