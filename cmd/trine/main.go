@@ -99,6 +99,8 @@ func program() *cobra.Command {
 	for _, extra := range extras {
 		root.AddCommand(extra(root))
 	}
+	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
+	applyConventions(root)
 	return root
 }
 

@@ -378,9 +378,8 @@ func backupsIn(dir string) ([]string, error) {
 func backupListCommand() *cobra.Command {
 	var asJSON bool
 	cmd := &cobra.Command{
-		Use:     "list FILE|DIRECTORY",
-		Aliases: []string{"ls"},
-		Short:   "List the contents of a backup, or the backups in a directory",
+		Use:   "list FILE|DIRECTORY",
+		Short: "List the contents of a backup, or the backups in a directory",
 		Long: "List the contents of a backup, or the backups in a directory. Only the index of each backup is read;\n" +
 			"use trine backup verify to check the data.",
 		Args: term.OneArg("a backup file or directory", "/var/backups/trine/"),

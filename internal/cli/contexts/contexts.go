@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/service/operation"
 )
 
 // Command returns trine context.
@@ -28,30 +30,60 @@ func Command() *cobra.Command {
 	return cmd
 }
 
+// update returns a request that edits the contexts file. edit returns what it has changed.
+func update(edit func(*remote.Contexts) ([]operation.Change, error)) remote.Request {
+	return remote.Request{
+		Plan: func(_ string, p *operation.Plan) error {
+			f, err := remote.LoadContexts()
+			if err != nil {
+				return err
+			}
+			changes, err := edit(f)
+			var steps operation.Steps
+			steps.Add(nil, changes...)
+			p.Add(steps.Plan().Changes...)
+			return err
+		},
+		Send: func(url.Values) error {
+			return remote.UpdateContexts(func(f *remote.Contexts) error {
+				_, err := edit(f)
+				return err
+			})
+		},
+	}
+}
+
+// switchTo makes a context the current one, and returns that change unless it already was.
+func switchTo(f *remote.Contexts, name string) []operation.Change {
+	c := operation.Change{Action: operation.Update, Kind: "context", Name: name, Text: fmt.Sprintf("Switch to context %q", name)}
+	c.Set("current", cmp.Or(f.Current, remote.LocalContext), name)
+	if f.Current = name; len(c.Fields) == 0 {
+		return nil
+	}
+	return []operation.Change{c}
+}
+
 func useCommand() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:               "use NAME",
 		Aliases:           []string{"select"},
 		Short:             "Set the current context",
 		Example:           "  trine context use prod\n  trine context use local    # return to the default settings",
 		Args:              term.OneArg("a context name", "prod"),
 		ValidArgsFunction: remote.CompleteContexts,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			err := remote.UpdateContexts(func(f *remote.Contexts) error {
-				f.Current = args[0]
-				_, err := f.Get(args[0])
-				return err
-			})
-			if err == nil {
-				reportSwitch(cmd, args[0])
-			}
-			return err
-		},
 	}
+	ch := new(remote.Client).Changer(cmd, 0)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return ch.Run(func(w io.Writer) { reportSwitch(w, args[0]) }, update(func(f *remote.Contexts) ([]operation.Change, error) {
+			_, err := f.Get(args[0])
+			return switchTo(f, args[0]), err
+		}))
+	}
+	return cmd
 }
 
-func reportSwitch(cmd *cobra.Command, name string) {
-	fmt.Fprintf(cmd.OutOrStdout(), "Switched to context %q.\n", name)
+func reportSwitch(w io.Writer, name string) {
+	fmt.Fprintf(w, "Switched to context %q.\n", name)
 	warnAboutVariables()
 }
 
@@ -163,34 +195,37 @@ func showCommand() *cobra.Command {
 }
 
 func deleteCommand() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:               "delete NAME",
 		Aliases:           []string{"rm"},
 		Short:             "Delete a context",
 		Example:           "  trine context delete staging",
 		Args:              term.OneArg("a context name", "staging"),
 		ValidArgsFunction: remote.CompleteContexts,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			name, wasCurrent := args[0], false
-			if name == remote.LocalContext {
-				return fmt.Errorf("context %q is built in and cannot be deleted", name)
-			}
-			err := remote.UpdateContexts(func(f *remote.Contexts) error {
-				_, err := f.Get(name)
-				delete(f.Saved, name)
-				if wasCurrent = f.Current == name; wasCurrent {
-					f.Current = ""
-				}
-				return err
-			})
-			if err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Deleted context %q.\n", name)
-			if wasCurrent {
-				reportSwitch(cmd, remote.LocalContext)
-			}
-			return nil
-		},
 	}
+	ch := new(remote.Client).Changer(cmd, remote.Deletes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		name, wasCurrent := args[0], false
+		if name == remote.LocalContext {
+			return fmt.Errorf("context %q is built in and cannot be deleted", name)
+		}
+		r := update(func(f *remote.Contexts) ([]operation.Change, error) {
+			_, err := f.Get(name)
+			delete(f.Saved, name)
+			if wasCurrent = f.Current == name; wasCurrent {
+				f.Current = ""
+			}
+			if err != nil {
+				return nil, remote.Missing(err)
+			}
+			return []operation.Change{{Action: operation.Delete, Kind: "context", Name: name}}, nil
+		})
+		r.Done = fmt.Sprintf("Deleted context %q.", name)
+		return ch.Run(func(w io.Writer) {
+			if wasCurrent {
+				reportSwitch(w, remote.LocalContext)
+			}
+		}, r)
+	}
+	return cmd
 }

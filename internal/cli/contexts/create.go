@@ -3,6 +3,7 @@ package contexts
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 
@@ -11,6 +12,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/service/operation"
 )
 
 func createCommand() *cobra.Command {
@@ -29,37 +31,13 @@ func createCommand() *cobra.Command {
 			"  trine context create ci --http https://trine.example.com --client-id ci \\\n" +
 			"      --token-url https://login.example.com/token < client-secret.txt",
 		Args: term.OneArg("a context name", "prod --http node1:15672"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			name := args[0]
-			if err := complete(&c); err != nil {
-				return err
-			}
-			verb := "Created"
-			err := remote.UpdateContexts(func(f *remote.Contexts) error {
-				if f.Saved[name] != nil {
-					if verb = "Replaced"; !replace {
-						return fmt.Errorf("context %q already exists; overwrite it with --replace", name)
-					}
-				}
-				if use {
-					f.Current = name
-				}
-				return f.Set(name, &c)
-			})
-			if err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s context %q.\n", verb, name)
-			if err := c.TryLogin(cmd.Context()); err != nil {
-				term.Warn("the context was saved, but its login could not be verified: %v", err)
-			}
-			if use {
-				reportSwitch(cmd, name)
-			} else if verb == "Created" {
-				fmt.Fprintf(cmd.OutOrStdout(), "To make it the current context, run: trine context use %s\n", name)
-			}
-			return nil
-		},
+	}
+	ch := new(remote.Client).Changer(cmd, remote.Creates)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if err := complete(&c); err != nil {
+			return err
+		}
+		return save(cmd, ch, args[0], &c, use, replace)
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&c.HTTP, "http", nil, "node HTTP addresses as host[:port] or https://host:port, separated by commas")
@@ -79,7 +57,35 @@ func createCommand() *cobra.Command {
 	f.StringArrayVar(&c.TokenParams, "token-param", nil, "additional parameter for --token-url as NAME=VALUE, such as audience=rabbitmq (repeatable)")
 	f.BoolVar(&use, "use", false, "make it the current context")
 	f.BoolVar(&replace, "replace", false, "overwrite an existing context")
+	cmd.MarkFlagsMutuallyExclusive("replace", "if-not-exists")
 	return cmd
+}
+
+func save(cmd *cobra.Command, ch *remote.Changer, name string, c *remote.Context, use, replace bool) error {
+	change, verb := operation.Change{Action: operation.Create, Kind: "context", Name: name}, "Created"
+	r := update(func(f *remote.Contexts) ([]operation.Change, error) {
+		if f.Saved[name] != nil {
+			if change.Action, verb = operation.Update, "Replaced"; !replace {
+				return nil, remote.Existing(fmt.Errorf("context %q already exists; overwrite it with --replace", name))
+			}
+		}
+		changes := []operation.Change{change}
+		if use {
+			changes = append(changes, switchTo(f, name)...)
+		}
+		return changes, f.Set(name, c)
+	})
+	return ch.Run(func(w io.Writer) {
+		fmt.Fprintf(w, "%s context %q.\n", verb, name)
+		if err := c.TryLogin(cmd.Context()); err != nil {
+			term.Warn("the context was saved, but its login could not be verified: %v", err)
+		}
+		if use {
+			reportSwitch(w, name)
+		} else if verb == "Created" {
+			fmt.Fprintf(w, "To make it the current context, run: trine context use %s\n", name)
+		}
+	}, r)
 }
 
 // complete makes file names absolute, and prompts for a missing secret.

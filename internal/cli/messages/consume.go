@@ -147,8 +147,6 @@ func (c *consumer) parseFlags(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("invalid --count %d: must be positive", c.count)
 	case c.isolation != "read_committed" && c.isolation != "read_uncommitted":
 		return fmt.Errorf("invalid --isolation %q (use read_committed or read_uncommitted)", c.isolation)
-	case set("group") && c.seek.Group == "":
-		return errors.New("--group must not be empty")
 	case c.ack && c.peek:
 		return errors.New("--ack cannot be used with --peek")
 	case set("since") && set("offset"):

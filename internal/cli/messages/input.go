@@ -24,6 +24,7 @@ import (
 type input struct {
 	formatFlags
 	files                 []string
+	body                  *string // replaces the content of the only file
 	tombstones, skipEmpty bool
 	overridePartition     bool // the template's partition also applies to JSON lines that have one
 	bytesMax              int
@@ -41,6 +42,8 @@ type emitFunc func(m *bulk.Message, number int)
 // place returns the name of a message's position in the input.
 func (in *input) place(number int) string {
 	switch {
+	case in.body != nil:
+		return "BODY"
 	case len(in.files) > 0:
 		return fmt.Sprintf("file %q", in.files[number-1])
 	case len(in.delimiter) == 0 || string(in.delimiter) == "\n":
@@ -86,7 +89,12 @@ func (in *input) tooLarge() error {
 func (in *input) readFiles(interrupted context.Context, emit emitFunc) (number int, err error) {
 	for i, name := range in.files {
 		m := in.template
-		if m.Body, err = readFile(interrupted, name, in.bytesMax); err == nil && m.Size() > in.bytesMax {
+		if in.body != nil {
+			m.Body = append([]byte{}, *in.body...)
+		} else {
+			m.Body, err = readFile(interrupted, name, in.bytesMax)
+		}
+		if err == nil && m.Size() > in.bytesMax {
 			err = in.tooLarge()
 		}
 		if err != nil {

@@ -105,12 +105,8 @@ func (c *produceCommand) run(cmd *cobra.Command, args []string) error {
 func (c *produceCommand) checkInputFlags(cmd *cobra.Command) error {
 	set := cmd.Flags().Changed
 	switch {
-	case set("delimiter") && c.delimiterText == "":
-		return errors.New("--delimiter must not be empty; to send all of standard input as one message, specify the file -")
 	case set("key") && set("key-delimiter"):
 		return errors.New("--key cannot be used with --key-delimiter")
-	case set("exchange") && c.exchange == "":
-		return errors.New("--exchange must not be empty; to use the default exchange, specify the queue's name instead")
 	case set("exchange") && set("protocol") && c.protocol != "amqp":
 		return errors.New("--exchange requires the protocol amqp")
 	case c.delay < 0:

@@ -217,30 +217,3 @@ func (c *commands) unbind(path, key string, a []string) error {
 	}
 	return nil
 }
-
-func (c *commands) publishTo() *cobra.Command {
-	p := &publishing{}
-	cmd := &cobra.Command{
-		Use:     "publish EXCHANGE [BODY|-]",
-		Short:   "Publish a message to an exchange",
-		Example: "  trine exchange publish events '{\"id\": 1}' --key order.new",
-		Args:    cobra.RangeArgs(1, 2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			message, err := body(args[1:])
-			if err != nil {
-				return err
-			}
-			p.exchange = args[0]
-			if err := c.send(p, message); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Published to exchange %q.\n", args[0])
-			return nil
-		},
-		ValidArgsFunction: c.Complete(1, func() string { return remote.Rabbit("exchanges", c.vhost) }),
-	}
-	p.flags(cmd)
-	cmd.Flags().StringVarP(&p.key, "key", "k", "", "routing key")
-	term.AllowEmpty(cmd.Flags(), "key")
-	return cmd
-}

@@ -20,77 +20,25 @@ import (
 	"trine/internal/service/bulk"
 )
 
-// publishing is a message and where it goes.
-type publishing struct {
-	exchange, key string
-	properties    []string
-	headers       []string
-}
-
-func (p *publishing) flags(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVar(&p.properties, "property", nil, "message property as NAME=VALUE, such as content_type=text/plain (repeatable)")
-	cmd.Flags().StringArrayVar(&p.headers, "header", nil, "message header as NAME=VALUE (repeatable)")
-}
-
-// send publishes, and reports whether a queue took the message.
-func (c *commands) send(p *publishing, message []byte) error {
-	properties := arguments{given: p.properties}
-	if len(p.headers) > 0 {
-		if _, ok := properties.values()["headers"]; ok {
-			term.Warn("--property headers has no effect with --header")
-		}
-		properties.set("headers", (&arguments{given: p.headers}).values())
-	}
-	set := properties.values()
-	if _, given := set["delivery_mode"]; !given {
-		set["delivery_mode"] = 2 // it outlives its node
-	}
-	body := map[string]any{"properties": set, "routing_key": p.key}
-	body["payload"], body["payload_encoding"] = encodePayload(message)
-	var answer struct{ Routed bool }
-	if err := c.Call(http.MethodPost, remote.Rabbit("exchanges", c.vhost, p.exchange, "publish"), nil, body,
-		&answer); err != nil {
-		if strings.Contains(err.Error(), "Check queue limits") { // RabbitMQ's text for any rejection
-			return fmt.Errorf("%w A node may also be down, or low on memory or disk space; run trine status", err)
-		}
-		return c.named(err, "exchange", p.exchange)
-	}
-	if !answer.Routed {
-		return fmt.Errorf("message was not routed: no binding of exchange %q matches it (routing key %q)", p.exchange, p.key)
-	}
-	return nil
-}
-
 func (c *commands) publish() *cobra.Command {
-	p := &publishing{exchange: "amq.default"}
-	cmd := &cobra.Command{
+	return messages.Publish(&cobra.Command{
 		Use:   "publish NAME [BODY|-]",
 		Short: "Publish a message to a queue",
 		Long: "Publish a message to a queue. If BODY is omitted or is -, the body is read from standard input.\n" +
 			"To send each line as a separate message, use trine produce.",
 		Example: "  trine queue publish orders '{\"id\": 1}' --property content_type=application/json\n" +
 			"  trine queue publish orders < message",
-		Args: cobra.RangeArgs(1, 2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			message, err := body(args[1:])
-			if err != nil {
-				return err
-			}
-			p.key = args[0]
-			var q queue // or else the message would be lost
-			if err := c.Call(http.MethodGet, c.queuePath(args[0]), nil, nil, &q); err != nil {
-				return c.named(err, "queue", args[0])
-			}
-			if err := c.send(p, message); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Published to queue %q.\n", args[0])
-			return nil
-		},
 		ValidArgsFunction: c.completeQueue(1),
-	}
-	p.flags(cmd)
-	return cmd
+	}, &c.Client, &c.vhost, bulk.Queue)
+}
+
+func (c *commands) publishTo() *cobra.Command {
+	return messages.Publish(&cobra.Command{
+		Use:               "publish EXCHANGE [BODY|-]",
+		Short:             "Publish a message to an exchange",
+		Example:           "  trine exchange publish events '{\"id\": 1}' --key order.new",
+		ValidArgsFunction: c.Complete(1, func() string { return remote.Rabbit("exchanges", c.vhost) }),
+	}, &c.Client, &c.vhost, bulk.Exchange)
 }
 
 // message is what the API gives of one.
@@ -131,6 +79,9 @@ func (c *commands) get() *cobra.Command {
 		Example: "  trine queue get orders --count 5\n  trine queue get orders --take --body > message",
 		Args:    one("orders"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if count < 1 {
+				return fmt.Errorf("invalid --count %d: must be positive", count)
+			}
 			if take {
 				return c.take(args[0], count, asJSON, plain)
 			}
@@ -173,9 +124,6 @@ func noMessages(queue string) error { return fmt.Errorf("queue %q has no ready m
 
 // take prints messages of a queue, and then removes them.
 func (c *commands) take(name string, count int, asJSON, plain bool) error {
-	if count < 1 {
-		return fmt.Errorf("invalid --count %d: must be positive", count)
-	}
 	if err := c.Call(http.MethodGet, c.queuePath(name), nil, nil, nil); err != nil {
 		return c.named(err, "queue", name)
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -173,12 +172,4 @@ func (c *commands) named(err error, kind, name string) error {
 	}
 	return term.MissingName(fmt.Sprintf("%s %q in virtual host %q", kind, name, c.vhost), name,
 		c.Names(remote.Rabbit(kind+"s", c.vhost), ""))
-}
-
-// body reads a message from the command line, or what is piped in where it is - or missing.
-func body(args []string) ([]byte, error) {
-	if len(args) == 0 || args[0] == "-" {
-		return io.ReadAll(os.Stdin)
-	}
-	return []byte(strings.Join(args, " ")), nil
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/cli/term"
-	"trine/internal/core"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/operation"
 )
@@ -37,6 +36,10 @@ type Request struct {
 	Send func(query url.Values) error
 	// Plan, if it is set, gets the plan instead of Client.Call, for an upload or a local change. path is that of the dry run.
 	Plan func(path string, p *operation.Plan) error
+	// Explain optionally rewords an error that is not tolerated. If it returns nil, the request is skipped.
+	Explain func(error) error
+	// Done is a line that is printed once the request has been applied, unless the user has asked for JSON.
+	Done string
 }
 
 // Changer runs a command that changes something, in the same way for all commands: it requests the plan, shows it, asks
@@ -84,10 +87,13 @@ func (ch *Changer) Require(trait Trait) { ch.traits |= trait }
 
 func (ch *Changer) has(traits Trait) bool { return ch.traits&traits != 0 }
 
+// Lenient reports whether the user has specified --if-exists or --if-not-exists.
+func (ch *Changer) Lenient() bool { return ch.lenient }
+
 // Tolerates reports whether --if-exists or --if-not-exists turns an error into a success. Run checks this itself.
 func (ch *Changer) Tolerates(err error) bool {
 	r, ok := errors.AsType[*Refusal](err)
-	return ok && ch.lenient && !r.TooOld && (ch.has(Deletes) && NotFound(err) || ch.has(Creates) && r.Kind == core.Exist.String())
+	return ok && ch.lenient && !r.TooOld && (ch.has(Deletes) && NotFound(err) || ch.has(Creates) && Exists(err))
 }
 
 // plannedRequest is a request that the node has validated.
@@ -131,8 +137,14 @@ func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
 		} else {
 			err = ch.client.Call(r.Method, r.Path, query, r.Body, r.Result)
 		}
-		if err != nil && !ch.Tolerates(err) {
-			return operation.Partial(done, err)
+		if err != nil {
+			if err = ch.explain(&r.Request, err); err != nil {
+				return operation.Partial(done, err)
+			}
+			continue
+		}
+		if r.Done != "" && !ch.JSON {
+			fmt.Fprintln(ch.cmd.OutOrStdout(), r.Done)
 		}
 		done = append(done, r.plan.Changes...)
 	}
@@ -142,10 +154,24 @@ func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
 	return ch.print(true, report)
 }
 
+// RunAll is Run for requests whose Done is the whole report.
+func (ch *Changer) RunAll(requests ...Request) error { return ch.Run(func(io.Writer) {}, requests...) }
+
 func (ch *Changer) warn() {
 	for _, warning := range ch.Plan.Warnings {
 		term.Warn("%s", term.Text(warning))
 	}
+}
+
+// explain returns the error to report for a request that has failed, or nil to skip the request.
+func (ch *Changer) explain(r *Request, err error) error {
+	switch {
+	case ch.Tolerates(err):
+		return nil
+	case r.Explain != nil:
+		return r.Explain(err)
+	}
+	return err
 }
 
 // Say returns a report that prints one line.
@@ -171,10 +197,11 @@ func (ch *Changer) plan(requests []Request) (planned []plannedRequest, err error
 		case refusal != nil && refusal.TooOld && !ch.DryRun: // a rolling upgrade needs the commands for nodes of both releases
 			p.Add(operation.Change{Action: operation.Run, Text: "Run " + ch.cmd.CommandPath() + " on a node that is too old to plan it",
 				Uncounted: ch.has(Deletes | Destroys)})
-		case ch.Tolerates(err):
-			continue
 		case err != nil:
-			return nil, err
+			if err = ch.explain(&r, err); err != nil {
+				return nil, err
+			}
+			continue
 		}
 		ch.Plan.Add(p.Changes...)
 		ch.Plan.Warnings = append(ch.Plan.Warnings, p.Warnings...)

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"trine/internal/cli/term"
+	"trine/internal/core"
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
 )
@@ -30,6 +31,20 @@ type Refusal struct {
 }
 
 func (r *Refusal) Error() string { return r.text }
+
+// Missing marks an error that a command has found itself as one that --if-exists tolerates.
+func Missing(err error) error { return &Refusal{Code: http.StatusNotFound, text: err.Error()} }
+
+// Existing marks an error that a command has found itself as one that --if-not-exists tolerates.
+func Existing(err error) error {
+	return &Refusal{Code: http.StatusConflict, Kind: core.Exist.String(), text: err.Error()}
+}
+
+// Exists reports whether a node responded that an object exists already.
+func Exists(err error) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && r.Kind == core.Exist.String()
+}
 
 // Status returns the HTTP status of a node's error response, or 0 if err is not one.
 func Status(err error) int {
