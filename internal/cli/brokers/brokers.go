@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -54,8 +55,17 @@ func (c *commands) find(names ...string) ([]httpapi.Broker, error) {
 	return found, nil
 }
 
-func (c *commands) complete() cobra.CompletionFunc {
-	return c.Complete(100, func() string { return "/api/trine/v1/" + route })
+// Complete returns a function that offers the names of the brokers.
+func Complete(c *remote.Client) cobra.CompletionFunc {
+	return func(*cobra.Command, []string, string) (names []cobra.Completion, _ cobra.ShellCompDirective) {
+		c.HTTP.Timeout = 2 * time.Second
+		var list httpapi.BrokerList
+		_ = c.Call(http.MethodGet, route, nil, nil, &list) // without a node, nothing is offered
+		for _, b := range list.Items {
+			names = append(names, b.Name)
+		}
+		return names, cobra.ShellCompDirectiveNoFileComp
+	}
 }
 
 func yesNo(b bool) string {
@@ -128,7 +138,7 @@ func (c *commands) describe() *cobra.Command {
 			defer warn(found)
 			return t.End("")
 		},
-		ValidArgsFunction: c.complete(),
+		ValidArgsFunction: Complete(&c.Client),
 	}
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
@@ -169,32 +179,35 @@ func (c *commands) alter() *cobra.Command {
 		Long:  alterHelp,
 		Example: "  trine broker alter --all --mode dledger\n  trine broker alter broker-1 --mode sync --flush --promote\n" +
 			"  trine broker alter --all --setting fileReservedTime=24",
-		RunE: func(cmd *cobra.Command, names []string) error {
-			if f.all == (len(names) > 0) {
-				return errors.New("specify either broker names or --all; for example: trine broker alter broker-1 --mode sync")
-			}
-			change, err := f.request(cmd)
-			if err != nil {
-				return err
-			}
-			brokers, err := c.find(names...)
-			if err != nil {
-				return err
-			}
-			if len(brokers) == 0 {
-				return errors.New("the cluster has no RocketMQ brokers; start a node with --broker")
-			}
+		ValidArgsFunction: Complete(&c.Client),
+	}
+	change := c.Changer(cmd, remote.Destroys)
+	cmd.RunE = func(cmd *cobra.Command, names []string) error {
+		if f.all == (len(names) > 0) {
+			return errors.New("specify either broker names or --all; for example: trine broker alter broker-1 --mode sync")
+		}
+		body, err := f.request(cmd)
+		if err != nil {
+			return err
+		}
+		brokers, err := c.find(slices.Compact(slices.Sorted(slices.Values(names)))...)
+		if err != nil {
+			return err
+		}
+		if len(brokers) == 0 {
+			return errors.New("the cluster has no RocketMQ brokers; start a node with --broker")
+		}
+		var requests []remote.Request
+		for _, b := range brokers {
+			requests = append(requests, remote.Request{Method: http.MethodPatch, Path: route, Query: url.Values{"name": {b.Name}}, Body: body})
+		}
+		return change.Run(func(w io.Writer) {
 			for _, b := range brokers {
-				if err := c.Call(http.MethodPatch, route, url.Values{"name": {b.Name}}, change, nil); err != nil {
-					return err
-				}
-				fmt.Fprintf(cmd.OutOrStdout(), "Updated broker %q.\n", b.Name)
+				fmt.Fprintf(w, "Updated broker %q.\n", b.Name)
 			}
-			brokers, _ = c.find(names...) // the change has succeeded even if this fails
-			warn(brokers)
-			return nil
-		},
-		ValidArgsFunction: c.complete(),
+			updated, _ := c.find(names...) // the change has succeeded even if this fails
+			warn(updated)
+		}, requests...)
 	}
 	flags := cmd.Flags()
 	flags.BoolVar(&f.all, "all", false, "change all brokers")
@@ -206,5 +219,7 @@ func (c *commands) alter() *cobra.Command {
 	flags.IntVar(&f.minZones, "min-zones", 0, "number of zones that must have a message before it is acknowledged")
 	flags.StringArrayVar(&f.settings, "setting", nil, "broker setting as NAME=VALUE, such as fileReservedTime=24 (repeatable); "+
 		"an empty value sets the default")
+	term.Offer(cmd, "mode", "single", "async", "sync", "strict", "dledger")
+	term.OfferSettings(cmd, topology.SettingNames()...)
 	return cmd
 }

@@ -21,7 +21,7 @@ var shortcuts = map[string]string{"ordered": "consumeMessageOrderly", "max-retri
 	"retry-delays": "groupRetryPolicy", "lite-topic": "lite.bind.topic"}
 
 // addSettingFlags registers the flags of create and alter, and returns a function that builds the request from them.
-func (c *commands) addSettingFlags(cmd *cobra.Command) func(name string) (*httpapi.Group, error) {
+func (c *commands) addSettingFlags(cmd *cobra.Command) func(name string) (*httpapi.GroupChange, error) {
 	flags := cmd.Flags()
 	flags.Bool("ordered", false, "deliver each queue's messages in order to gRPC consumers (consumeMessageOrderly)")
 	flags.Int("max-retries", 0, "retries before a message moves to the dead-letter topic (retryMaxTimes; 16 in a new group)")
@@ -29,7 +29,12 @@ func (c *commands) addSettingFlags(cmd *cobra.Command) func(name string) (*httpa
 	flags.String("lite-topic", "", "parent topic whose lite topics the group consumes (lite.bind.topic)")
 	given := flags.StringArray("setting", nil, "group setting as NAME=VALUE, such as consumeEnable=false (repeatable); "+
 		"an empty value restores the default")
-	return func(name string) (*httpapi.Group, error) {
+	term.OfferSettings(cmd, httpapi.GroupSettingNames()...)
+	_ = cmd.RegisterFlagCompletionFunc("lite-topic", c.completeTopic()) // the flag exists
+	return func(name string) (*httpapi.GroupChange, error) {
+		if err := term.CheckTopicProtocol(c.protocol); err != nil {
+			return nil, err
+		}
 		if c.protocol != "" && c.protocol != string(rocketmq.Name) {
 			return nil, fmt.Errorf("%s supports only RocketMQ groups; a Kafka group is created when its first consumer joins", cmd.CommandPath())
 		}
@@ -40,7 +45,7 @@ func (c *commands) addSettingFlags(cmd *cobra.Command) func(name string) (*httpa
 			}
 		}
 		settings, err := term.ParseSettings(all)
-		return &httpapi.Group{Name: name, Settings: settings}, err
+		return &httpapi.GroupChange{Name: name, Settings: settings}, err
 	}
 }
 
@@ -54,17 +59,13 @@ func (c *commands) create() *cobra.Command {
 		Example: "  trine group create billing --protocol rocketmq --ordered --max-retries 5",
 		Args:    exact("billing --ordered"),
 	}
-	request := c.addSettingFlags(cmd)
+	request, change := c.addSettingFlags(cmd), c.Changer(cmd, remote.Creates)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		g, err := request(args[0])
 		if err != nil {
 			return err
 		}
-		if err := c.Call(http.MethodPost, rocketRoute, nil, g, nil); err != nil {
-			return err
-		}
-		fmt.Fprintf(cmd.OutOrStdout(), "Created RocketMQ group %q.\n", g.Name)
-		return nil
+		return change.Run(remote.Say("Created RocketMQ group %q.", g.Name), remote.Request{Method: http.MethodPost, Path: rocketRoute, Body: g})
 	}
 	return cmd
 }
@@ -80,7 +81,7 @@ func (c *commands) alter() *cobra.Command {
 		Args:              exact("billing --max-retries 3"),
 		ValidArgsFunction: c.complete(),
 	}
-	request := c.addSettingFlags(cmd)
+	request, change := c.addSettingFlags(cmd), c.Changer(cmd, 0)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		g, err := request(args[0])
 		if err != nil {
@@ -89,14 +90,14 @@ func (c *commands) alter() *cobra.Command {
 		if len(g.Settings) == 0 {
 			return errors.New("no changes specified; use a flag such as --max-retries or --setting")
 		}
-		if err := c.Call(http.MethodPatch, rocketRoute, url.Values{"name": args}, g, nil); err != nil {
-			if other, _ := c.one(g.Name); other != nil && other.Protocol != rocketmq.Name && remote.NotFound(err) {
+		err = change.Run(remote.Say("Updated group %q.", g.Name),
+			remote.Request{Method: http.MethodPatch, Path: rocketRoute, Query: url.Values{"name": args}, Body: g})
+		if remote.NotFound(err) {
+			if other, _ := c.one(g.Name); other != nil && other.Protocol != rocketmq.Name {
 				return fmt.Errorf("group %q is a Kafka group, and this command changes only RocketMQ groups", g.Name)
 			}
-			return err
 		}
-		fmt.Fprintf(cmd.OutOrStdout(), "Updated group %q.\n", g.Name)
-		return nil
+		return err
 	}
 	return cmd
 }

@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,7 +14,6 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/interop"
 	"trine/internal/service/monitor"
 )
 
@@ -29,14 +29,15 @@ func Group() *cobra.Command {
 		Short:   "Manage Kafka and RocketMQ consumer groups",
 		Example: "  trine group list\n  trine group reset billing --topic clicks --to first --dry-run"}
 	c.Flags(cmd)
-	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the group, if the name is ambiguous: "+interop.Words(interop.WithTopics(), "or"))
-	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(interop.WithTopics(),
-		cobra.ShellCompDirectiveNoFileComp)) // it is there
+	term.TopicProtocolVar(cmd, &c.protocol, "protocol of the group, if the name is ambiguous: %s")
 	cmd.AddCommand(c.list(), c.describe(), c.create(), c.alter(), c.reset(), c.delete())
 	return cmd
 }
 
 func (c *commands) find(text, sort string) ([]monitor.Group, error) {
+	if err := term.CheckTopicProtocol(c.protocol); err != nil {
+		return nil, err
+	}
 	q := url.Values{"sort": {sort}}
 	if text != "" {
 		q.Set("name", text)
@@ -46,6 +47,8 @@ func (c *commands) find(text, sort string) ([]monitor.Group, error) {
 	}
 	return remote.All[monitor.Group](&c.Client, "groups", q)
 }
+
+type missingGroup struct{ error }
 
 // one returns the group of a name.
 func (c *commands) one(name string) (*monitor.Group, error) {
@@ -63,7 +66,7 @@ func (c *commands) one(name string) (*monitor.Group, error) {
 		for i := range all {
 			known[i] = all[i].Name
 		}
-		return nil, term.MissingName(fmt.Sprintf("group %q", name), name, known)
+		return nil, missingGroup{term.MissingName(fmt.Sprintf("group %q", name), name, known)}
 	case 1:
 		return &found[0], nil
 	}
@@ -76,6 +79,10 @@ func about(g *monitor.Group) url.Values {
 
 func (c *commands) complete() cobra.CompletionFunc {
 	return c.Complete(1, func() string { return "/api/trine/v1/groups" })
+}
+
+func (c *commands) completeTopic() cobra.CompletionFunc {
+	return c.Complete(100, func() string { return "/api/trine/v1/objects?kind=topic" })
 }
 
 // exact accepts exactly one name.
@@ -96,6 +103,7 @@ func (c *commands) list() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 	}
 	cmd.Flags().StringVar(&sort, "sort", "lag", "sort field: name, protocol, state (ascending) or lag, lag_ms, change, members (descending)")
+	term.Offer(cmd, "sort", "name", "protocol", "state", "lag", "lag_ms", "change", "members")
 	fetch := func(args []string) ([]monitor.Group, error) {
 		return c.find(strings.Join(args, ""), remote.Sort(sort, "name", "protocol", "state"))
 	}
@@ -126,30 +134,23 @@ func numbered(broker string, n int) string {
 }
 
 func (c *commands) delete() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{
-		Use:     "delete NAME",
-		Aliases: []string{"rm"},
-		Short:   "Delete a consumer group and its offsets",
-		Example: "  trine group delete billing",
-		Args:    exact("billing"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			g, err := c.one(args[0])
-			if err != nil {
-				return err
-			}
-			if err := term.Confirm(yes, fmt.Sprintf("This will delete group %q and its offsets in %s.", g.Name,
-				term.Count(len(g.Topics), "topic"))); err != nil {
-				return err
-			}
-			if err := c.Call(http.MethodDelete, "group", about(g), nil, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Deleted group %q.\n", g.Name)
-			return nil
-		},
+		Use:               "delete NAME",
+		Aliases:           []string{"rm"},
+		Short:             "Delete a consumer group and its offsets",
+		Example:           "  trine group delete billing",
+		Args:              exact("billing"),
 		ValidArgsFunction: c.complete(),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	change := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		g, err := c.one(args[0])
+		if change.Lenient() && errors.As(err, &missingGroup{}) {
+			return change.Run(nil)
+		} else if err != nil {
+			return err
+		}
+		return change.Run(remote.Say("Deleted group %q.", g.Name), remote.Request{Method: http.MethodDelete, Path: "group", Query: about(g)})
+	}
 	return cmd
 }

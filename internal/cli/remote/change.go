@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/cli/term"
+	"trine/internal/core"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/operation"
 )
@@ -93,7 +94,8 @@ func (ch *Changer) Lenient() bool { return ch.lenient }
 // Tolerates reports whether --if-exists or --if-not-exists turns an error into a success. Run checks this itself.
 func (ch *Changer) Tolerates(err error) bool {
 	r, ok := errors.AsType[*Refusal](err)
-	return ok && ch.lenient && !r.TooOld && (ch.has(Deletes) && NotFound(err) || ch.has(Creates) && Exists(err))
+	disabled := ok && r.Kind == core.Unavailable.String() // status 404 from a node without the protocol
+	return ok && ch.lenient && !r.TooOld && !disabled && (ch.has(Deletes) && NotFound(err) || ch.has(Creates) && Exists(err))
 }
 
 // plannedRequest is a request that the node has validated.

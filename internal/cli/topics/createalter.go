@@ -11,17 +11,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"trine/internal/admin"
-	"trine/internal/admin/health"
+	"trine/internal/cli/brokers"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
 	kafkaapi "trine/internal/protocol/kafka/httpapi"
 	kafka "trine/internal/protocol/kafka/interop"
+	"trine/internal/protocol/kafka/settings"
+	"trine/internal/protocol/kafka/topics"
 	rocketapi "trine/internal/protocol/rocketmq/httpapi"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/service/monitor"
-	"trine/internal/util/english"
+	"trine/internal/service/operation"
 )
 
 // routes are the API paths that configure each protocol's topics.
@@ -32,14 +34,13 @@ var rocketFlags = []string{"queues", "read-queues", "write-queues", "type", "per
 
 // topicFlags are the flags of create and alter.
 type topicFlags struct {
-	kafka               kafkaapi.Topic
-	rocket              rocketapi.Topic
-	queues, read, write int
-	settings            []string
+	rocket                                    rocketapi.Properties
+	partitions, replicas, queues, read, write int
+	settings                                  []string
 }
 
 // addRocketFlags registers the flags for RocketMQ topics. Their help shows the defaults if the topic is being created.
-func (f *topicFlags) addRocketFlags(cmd *cobra.Command, creating bool) {
+func (f *topicFlags) addRocketFlags(c *commands, cmd *cobra.Command, creating bool) {
 	help := func(text, byDefault string) string {
 		if creating {
 			text += " (default: " + byDefault + ")"
@@ -53,7 +54,20 @@ func (f *topicFlags) addRocketFlags(cmd *cobra.Command, creating bool) {
 	flags.StringVar(&f.rocket.MessageType, "type", "", help("message type: "+strings.Join(rocketapi.MessageTypes, ", "), "normal"))
 	flags.StringVar(&f.rocket.Permission, "permission", "", help("what clients may do: rw, r (read), w (write) or none", "rw"))
 	flags.StringSliceVar(&f.rocket.Brokers, "broker", nil, help("brokers that store the topic, as in trine broker list", "all"))
-	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions(rocketapi.MessageTypes, cobra.ShellCompDirectiveNoFileComp))
+	term.Offer(cmd, "type", rocketapi.MessageTypes...)
+	term.Offer(cmd, "permission", "rw", "r", "w", "none")
+	_ = cmd.RegisterFlagCompletionFunc("broker", brokers.Complete(&c.Client)) // the flag exists
+}
+
+func (f *topicFlags) addSettingFlag(cmd *cobra.Command, more string) {
+	cmd.Flags().StringArrayVar(&f.settings, "setting", nil,
+		"topic setting as NAME=VALUE, such as retention.ms=7d or retention.bytes=1GiB for Kafka, or reserve.time=24h for RocketMQ (repeatable)"+more)
+	names := rocketapi.TopicSettingNames()
+	for _, s := range settings.Topics {
+		names = append(names, s.Name)
+	}
+	slices.Sort(names)
+	term.OfferSettings(cmd, slices.Compact(names)...)
 }
 
 // request returns the request body for a protocol. It rejects the flags of the other protocol.
@@ -63,12 +77,24 @@ func (f *topicFlags) request(cmd *cobra.Command, p sharing.Protocol, name string
 		return nil, err
 	}
 	changed := cmd.Flags().Changed
+	for _, limit := range []struct {
+		flag       string
+		value, max int
+	}{{"partitions", f.partitions, topics.PartitionsMax}, {"replicas", f.replicas, topics.ReplicasMax}, {"queues", f.queues, topology.QueuesMax},
+		{"read-queues", f.read, topology.QueuesMax}, {"write-queues", f.write, topology.QueuesMax}} {
+		if changed(limit.flag) && (limit.value < 1 || limit.value > limit.max) {
+			return nil, fmt.Errorf("invalid --%s %d: must be from 1 to %d", limit.flag, limit.value, limit.max)
+		}
+	}
 	if p == kafka.Name {
 		if i := slices.IndexFunc(rocketFlags, changed); i >= 0 {
 			return nil, fmt.Errorf("--%s applies only to RocketMQ topics", rocketFlags[i])
 		}
-		f.kafka.Name, f.kafka.Settings = name, settings
-		return &f.kafka, nil
+		if value, set := settings["trine.min.zones"]; set && value == nil && cmd.Name() == "create" {
+			return nil, errors.New("--setting trine.min.zones has no value; specify a number of zones from 1 to 7, or omit the setting")
+		}
+		return kafkaapi.TopicChange{Name: name, Properties: kafkaapi.Properties{Settings: settings,
+			Partitions: term.IfSet(cmd, "partitions", f.partitions), Copies: term.IfSet(cmd, "replicas", f.replicas)}}, nil
 	}
 	switch {
 	case changed("partitions"):
@@ -77,9 +103,9 @@ func (f *topicFlags) request(cmd *cobra.Command, p sharing.Protocol, name string
 		return nil, errors.New("--replicas applies only to Kafka topics; RocketMQ topics use the replication mode of their brokers (see trine broker alter)")
 	}
 	t := &f.rocket
-	t.Name, t.Settings, t.Queues = name, settings, term.IfSet(cmd, "queues", f.queues)
+	t.Settings, t.Queues = settings, term.IfSet(cmd, "queues", f.queues)
 	t.ReadQueues, t.WriteQueues = term.IfSet(cmd, "read-queues", f.read), term.IfSet(cmd, "write-queues", f.write)
-	return t, nil
+	return rocketapi.TopicChange{Name: name, Properties: *t}, nil
 }
 
 // selectProtocol sets and returns the protocol that --protocol or a RocketMQ flag selects, or else Kafka. It does not
@@ -89,7 +115,7 @@ func (c *commands) selectProtocol(cmd *cobra.Command) (sharing.Protocol, error) 
 	switch {
 	case routes[p] != "":
 	case p != "":
-		return "", fmt.Errorf("invalid --protocol %q (use %s)", p, interop.Words(interop.WithTopics(), "or"))
+		return "", term.CheckTopicProtocol(c.protocol)
 	case slices.ContainsFunc(rocketFlags, cmd.Flags().Changed):
 		p = rocketmq.Name
 	default:
@@ -99,14 +125,12 @@ func (c *commands) selectProtocol(cmd *cobra.Command) (sharing.Protocol, error) 
 	return p, nil
 }
 
-var errRocketTopic = errors.New("to select the RocketMQ topic with that name, add --protocol rocketmq")
-
 // rocketHint returns an error that suggests --protocol rocketmq if the user may have meant a RocketMQ topic, or nil.
 func (c *commands) rocketHint(name string) error {
 	if !c.mayMeanRocketMQ(name) {
 		return nil
 	}
-	return fmt.Errorf("topic %q not found in Kafka; %w", name, errRocketTopic)
+	return fmt.Errorf("topic %q not found in Kafka; to select the RocketMQ topic with that name, add --protocol rocketmq", name)
 }
 
 // mayMeanRocketMQ reports whether Kafka was selected by default although RocketMQ has a topic with the name.
@@ -118,8 +142,6 @@ func (c *commands) mayMeanRocketMQ(name string) bool {
 	return o != nil
 }
 
-const settingHelp = "topic setting as NAME=VALUE, such as retention.ms=60000 for Kafka or reserve.time=24 for RocketMQ (repeatable)"
-
 func (c *commands) create() *cobra.Command {
 	var f topicFlags
 	cmd := &cobra.Command{
@@ -129,38 +151,33 @@ func (c *commands) create() *cobra.Command {
 		Long: "Create a Kafka topic, or a RocketMQ topic with --protocol rocketmq or any RocketMQ flag.\n" +
 			"A RocketMQ topic uses the replication mode of its brokers; see trine broker.\n" +
 			"To make a topic available to other protocols, use trine stream share.",
-		Example: "  trine topic create clicks --partitions 4 --setting retention.ms=86400000\n" +
+		Example: "  trine topic create clicks --partitions 4 --setting retention.ms=1d\n" +
 			"  trine topic create orders --protocol rocketmq --type fifo --queues 4",
 		Args: exact("clicks --partitions 4"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := c.selectProtocol(cmd)
-			if err != nil {
-				return err
-			}
-			body, err := f.request(cmd, p, args[0])
-			if err != nil {
-				return err
-			}
-			if value, set := f.kafka.Settings["trine.min.zones"]; set && value == nil {
-				return errors.New("--setting trine.min.zones has no value; specify a number of zones from 1 to 7, or omit the setting")
-			}
-			var created rocketapi.TopicDescription
-			var answer any
-			if p == rocketmq.Name {
-				answer = &created
-			}
-			if err := c.Call(http.MethodPost, routes[p], nil, body, answer); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Created topic %q%s.\n", args[0], placement(&created))
-			c.warnAboutSettings(p, args[0])
-			return nil
-		},
 	}
-	cmd.Flags().Int32Var(&f.kafka.Partitions, "partitions", 0, "Kafka: number of partitions (default: the node's --kafka-partitions)")
-	cmd.Flags().Int16Var(&f.kafka.Copies, "replicas", 0, "Kafka: replication factor (default: the node's --kafka-replicas, or the cluster's default)")
-	f.addRocketFlags(cmd, true)
-	cmd.Flags().StringArrayVar(&f.settings, "setting", nil, settingHelp)
+	change := c.Changer(cmd, remote.Creates)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		p, err := c.selectProtocol(cmd)
+		if err != nil {
+			return err
+		}
+		request := remote.Request{Method: http.MethodPost, Path: routes[p]}
+		if request.Body, err = f.request(cmd, p, args[0]); err != nil {
+			return err
+		}
+		var created rocketapi.TopicDescription
+		if p == rocketmq.Name {
+			request.Result = &created
+		}
+		return change.Run(func(w io.Writer) {
+			fmt.Fprintf(w, "Created topic %q%s.\n", args[0], placement(&created))
+			c.warnAboutSettings(p, args[0])
+		}, request)
+	}
+	cmd.Flags().IntVar(&f.partitions, "partitions", 0, "Kafka: number of partitions (default: the node's --kafka-partitions)")
+	cmd.Flags().IntVar(&f.replicas, "replicas", 0, "Kafka: replication factor (default: the node's --kafka-replicas, or the cluster's default)")
+	f.addRocketFlags(c, cmd, true)
+	f.addSettingFlag(cmd, "")
 	return cmd
 }
 
@@ -192,154 +209,92 @@ func placement(d *rocketapi.TopicDescription) string {
 	return fmt.Sprintf(" for %s messages on %s", d.MessageType, term.List(names))
 }
 
-// reportKeptQueues tells the user about the brokers that have kept more read queues than --queues specifies.
-func (c *commands) reportKeptQueues(w io.Writer, name string, f *topicFlags) {
-	var d rocketapi.TopicDescription
-	_ = c.Call(http.MethodGet, routes[rocketmq.Name], url.Values{"name": {name}}, nil, &d) // the change itself has succeeded
-	for _, b := range d.Brokers {
-		if b.ReadQueues > f.queues && (len(f.rocket.Brokers) == 0 || slices.Contains(f.rocket.Brokers, b.Name)) {
-			fmt.Fprintf(w, "%s keeps %d read queues, because they have unread messages. Repeat this command when they are consumed.\n",
-				b.Name, b.ReadQueues)
-		}
-	}
-}
-
 func (c *commands) alter() *cobra.Command {
 	var f topicFlags
-	var replicas int
 	cmd := &cobra.Command{
 		Use:   "alter NAME",
 		Short: "Change a topic's settings, partitions or queues",
 		Long: "Change a topic's settings, partitions or queues. Anything that you do not specify keeps its value.\n" +
+			"If one part of the change is refused, nothing changes. In a terminal, the command asks before it deletes\n" +
+			"messages or replicas.\n" +
 			"A RocketMQ topic requires --protocol rocketmq or a RocketMQ flag.\n\n" +
 			"For a RocketMQ topic, --broker selects the brokers whose queues and permission change, and adds the\n" +
 			"topic to those that do not have it. If you lower --queues, consumers continue to read the removed queues that\n" +
 			"have unread messages. Repeat the command when those are consumed.\n\n" +
 			"For a Kafka topic, --replicas changes the replication factor of all partitions. The cluster copies them in\n" +
 			"the background, and raises their minimum of in-sync replicas when the new replicas have caught up.",
-		Example: "  trine topic alter clicks --partitions 8 --setting retention.ms=3600000\n" +
+		Example: "  trine topic alter clicks --partitions 8 --setting retention.ms=1h\n" +
 			"  trine topic alter clicks --setting retention.ms=\n" +
 			"  trine topic alter clicks --replicas 3\n" +
 			"  trine topic alter orders --queues 8 --setting reserve.time=24",
-		Args: exact("clicks --partitions 8"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			resizes := cmd.Flags().Changed("replicas")
-			if f.kafka.Partitions == 0 && len(f.settings) == 0 && !resizes && !slices.ContainsFunc(rocketFlags, cmd.Flags().Changed) {
-				return errors.New("no changes specified; use --partitions, --replicas or --setting, or a RocketMQ flag such as --queues")
-			}
-			if resizes && (replicas < 1 || replicas > replicasMax) {
-				return fmt.Errorf("invalid --replicas %d: must be from 1 to %d", replicas, replicasMax)
-			}
-			p, err := c.selectProtocol(cmd)
-			if err != nil {
-				return err
-			}
-			body, err := f.request(cmd, p, args[0])
-			if err != nil {
-				return err
-			}
-			if resizes {
-				if err := c.checkReplicationFactor(args[0], replicas); err != nil {
-					return err
-				}
-			}
-			if err := c.Call(http.MethodPatch, routes[p], url.Values{"name": args}, body, nil); err != nil {
-				return c.missing(err, args[0])
-			}
-			if cmd.Flags().Changed("queues") && !cmd.Flags().Changed("read-queues") {
-				c.reportKeptQueues(cmd.ErrOrStderr(), args[0], &f)
-			}
-			if resizes {
-				if err := c.setReplicationFactor(args[0], replicas); err != nil {
-					return err
-				}
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Updated topic %q.\n", args[0])
-			c.warnAboutSettings(p, args[0])
-			return nil
-		},
+		Args:              exact("clicks --partitions 8"),
 		ValidArgsFunction: c.complete(1),
 	}
-	cmd.Flags().Int32Var(&f.kafka.Partitions, "partitions", 0, "Kafka: new number of partitions (can only increase)")
-	cmd.Flags().IntVar(&replicas, "replicas", 0, "Kafka: new replication factor of all partitions")
-	f.addRocketFlags(cmd, false)
-	cmd.Flags().StringArrayVar(&f.settings, "setting", nil, settingHelp+"; an empty value restores the default")
+	change := c.Changer(cmd, remote.Destroys)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !slices.ContainsFunc(append([]string{"partitions", "replicas", "setting"}, rocketFlags...), cmd.Flags().Changed) {
+			return errors.New("no changes specified; use --partitions, --replicas or --setting, or a RocketMQ flag such as --queues")
+		}
+		p, err := c.selectProtocol(cmd)
+		if err != nil {
+			return err
+		}
+		body, err := f.request(cmd, p, args[0])
+		if err != nil {
+			return err
+		}
+		return c.missing(change.Run(func(w io.Writer) {
+			if len(change.Plan.Changes) == 0 {
+				fmt.Fprintf(w, "Topic %q is unchanged.\n", args[0])
+			} else {
+				fmt.Fprintf(w, "Updated topic %q.\n", args[0])
+			}
+			c.warnAboutSettings(p, args[0])
+		}, remote.Request{Method: http.MethodPatch, Path: routes[p], Query: url.Values{"name": args}, Body: body}), args...)
+	}
+	cmd.Flags().IntVar(&f.partitions, "partitions", 0, "Kafka: new number of partitions (can only increase)")
+	cmd.Flags().IntVar(&f.replicas, "replicas", 0, "Kafka: new replication factor of all partitions")
+	f.addRocketFlags(c, cmd, false)
+	f.addSettingFlag(cmd, "; an empty value restores the default")
 	return cmd
 }
 
-// replicasMax is the highest replication factor.
-const replicasMax = 7
-
-// checkReplicationFactor returns an error if a Kafka topic does not exist, or if the cluster has too few nodes.
-func (c *commands) checkReplicationFactor(topic string, replicas int) error {
-	if _, err := c.one(topic); err != nil {
-		return err
-	}
-	var cluster admin.Replicas
-	if err := c.Call(http.MethodGet, "cluster/replicas", nil, nil, &cluster); err != nil {
-		return err
-	}
-	if replicas > cluster.Nodes {
-		return fmt.Errorf("invalid --replicas %d: the cluster has only %s", replicas,
-			english.Count(cluster.Nodes, "node that stores messages", "nodes that store messages"))
-	}
-	return nil
-}
-
-// setReplicationFactor changes each partition of a Kafka topic. It can be repeated after a failure.
-func (c *commands) setReplicationFactor(topic string, replicas int) error {
-	var partitions []health.Stream
-	if err := c.Call(http.MethodGet, "streams", url.Values{"prefix": {"kafka/" + topic + "/"}}, nil, &partitions); err != nil {
-		return err
-	}
-	if len(partitions) == 0 {
-		return fmt.Errorf("topic %q has no partitions of its own; change the topic or stream that it is shared from", topic)
-	}
-	for i, p := range partitions {
-		if err := c.Call(http.MethodPatch, "streams", url.Values{"name": {p.Name}}, admin.Change{Copies: replicas}, nil); err != nil {
-			return fmt.Errorf("changed %d of %d partitions: %w", i, len(partitions), err)
-		}
-	}
-	return nil
-}
-
 func (c *commands) delete() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{
 		Use:     "delete NAME...",
 		Aliases: []string{"rm"},
 		Short:   "Delete topics and their messages",
 		Long: "Delete topics and their messages. A RocketMQ topic requires --protocol rocketmq.\n" +
 			"If both protocols have a topic with the name, --protocol is required.",
-		Example: "  trine topic delete clicks\n  trine topic delete orders --protocol rocketmq",
-		Args:    cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			p, err := c.selectProtocol(cmd)
-			if err != nil {
-				return err
-			}
-			for _, name := range args {
-				if !c.mayMeanRocketMQ(name) {
-					continue
-				}
+		Example:           "  trine topic delete clicks\n  trine topic delete orders --protocol rocketmq",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: c.complete(100),
+	}
+	change := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		p, err := c.selectProtocol(cmd)
+		if err != nil {
+			return err
+		}
+		var requests []remote.Request
+		for i, name := range args {
+			if c.mayMeanRocketMQ(name) {
 				if o, _ := c.one(name); o != nil { // otherwise, the error has the hint
 					return ambiguous(name)
 				}
 			}
-			if err := c.ask(yes, "delete", args); err != nil {
-				return err
+			if !slices.Contains(args[:i], name) {
+				requests = append(requests, remote.Request{Method: http.MethodDelete, Path: routes[p], Query: url.Values{"name": {name}}})
 			}
-			var all []error
-			for _, name := range args {
-				err := c.missing(c.Call(http.MethodDelete, routes[p], url.Values{"name": {name}}, nil, nil), name)
-				if all = append(all, err); err == nil {
-					fmt.Fprintf(cmd.OutOrStdout(), "Deleted topic %q.\n", name)
+		}
+		return c.missing(change.Run(func(w io.Writer) {
+			for _, r := range requests {
+				name := r.Query.Get("name") // a node of the previous release has no plan that names it
+				if slices.ContainsFunc(change.Plan.Changes, func(c operation.Change) bool { return c.Name == name || c.Name == "" }) {
+					fmt.Fprintf(w, "Deleted topic %q.\n", name)
 				}
 			}
-			return errors.Join(all...)
-		},
-		ValidArgsFunction: c.complete(100),
+		}, requests...), args...)
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
 	return cmd
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/cli/term"
+	"trine/internal/service/bulk"
 	"trine/internal/service/messages"
 	"trine/internal/service/monitor"
 )
@@ -22,6 +24,7 @@ func (c *commands) publish() *cobra.Command {
 	var key string
 	var headers []string
 	var partition int
+	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "publish NAME [BODY|-]",
 		Short: "Publish a message to a topic",
@@ -56,11 +59,14 @@ func (c *commands) publish() *cobra.Command {
 				if !ok || name == "" {
 					return fmt.Errorf("invalid --header %q (expected NAME=VALUE)", h)
 				}
-				ask.Headers[name] = value
+				bulk.AddHeader(&ask.Headers, name, value)
 			}
 			var at monitor.Place
 			if err := c.Call(http.MethodPost, "messages", nil, ask, &at); err != nil {
 				return err
+			}
+			if asJSON {
+				return term.JSON(cmd.OutOrStdout(), at)
 			}
 			where := fmt.Sprintf("partition %d", at.Partition)
 			if at.Offset != nil {
@@ -75,6 +81,7 @@ func (c *commands) publish() *cobra.Command {
 	term.AllowEmpty(cmd.Flags(), "key")
 	cmd.Flags().StringArrayVar(&headers, "header", nil, "message header as NAME=VALUE (repeatable)")
 	cmd.Flags().IntVar(&partition, "partition", -1, "target partition; -1 chooses one by key, or at random without a key")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
@@ -94,8 +101,15 @@ func (c *commands) read() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			start, err := browseStart(from, partition, o)
+			if err != nil {
+				return err
+			}
+			if count < 1 || count > 500 {
+				return fmt.Errorf("invalid --count %d: must be from 1 to 500; to read more, use trine consume", count)
+			}
 			q := about(o)
-			q.Set("from", from)
+			q.Set("from", start)
 			q.Set("max", strconv.Itoa(count))
 			if partition != -1 {
 				q.Set("partition", strconv.Itoa(partition))
@@ -111,11 +125,34 @@ func (c *commands) read() *cobra.Command {
 		},
 		ValidArgsFunction: c.complete(1),
 	}
-	cmd.Flags().StringVar(&from, "from", "last", "start position: first, last (the newest messages), an offset, or a time such as 2026-12-24T08:00:00Z")
+	cmd.Flags().StringVar(&from, "from", "last", "start position, where last selects the newest messages: "+term.PositionHelp)
+	term.Offer(cmd, "from", "first", "last")
 	cmd.Flags().IntVarP(&count, "count", "n", 20, "maximum number of messages to read (up to 500)")
 	cmd.Flags().IntVar(&partition, "partition", -1, "partition to read; -1 reads all partitions")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
+}
+
+// nextPattern matches the field next of an earlier result, which has an offset for each partition.
+var nextPattern = regexp.MustCompile(`^\d+:\d+(,\d+:\d+)*$`)
+
+// browseStart converts --from to the parameter of the API.
+func browseStart(from string, partition int, o *monitor.Object) (string, error) {
+	if nextPattern.MatchString(from) {
+		return from, nil
+	}
+	switch p, err := term.ParsePosition("from", from); {
+	case err != nil:
+		return "", err
+	case p.Kind == term.AtTime:
+		return p.Time.UTC().Format(time.RFC3339Nano), nil
+	case p.Kind != term.AtOffset:
+		return string(p.Kind), nil
+	case partition < 0 && o.Partitions > 1:
+		return "", fmt.Errorf("--from %s is an offset, which requires a partition; add --partition", from)
+	default:
+		return fmt.Sprintf("%d:%d", max(partition, 0), p.Offset), nil
+	}
 }
 
 func printMessages(w io.Writer, topic string, all *messages.Browsed) error {

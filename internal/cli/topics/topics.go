@@ -13,8 +13,8 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
-	"trine/internal/front/interop"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
 )
 
 type commands struct {
@@ -30,16 +30,17 @@ func Topic() *cobra.Command {
 		Short:   "Manage Kafka and RocketMQ topics and their messages",
 		Example: "  trine topic create clicks --partitions 4\n  trine topic read clicks --from first"}
 	c.Flags(cmd)
-	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the topic: "+interop.Words(interop.WithTopics(), "or")+
-		" (default: kafka for create, alter and delete; otherwise the one that has the topic)")
-	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(interop.WithTopics(),
-		cobra.ShellCompDirectiveNoFileComp)) // it is there
+	term.TopicProtocolVar(cmd, &c.protocol, "protocol of the topic: %s "+
+		"(default: kafka for create, alter and delete; otherwise the one that has the topic)")
 	cmd.AddCommand(c.list(), c.describe(), c.create(), c.alter(), c.delete(), c.purge(), c.publish(), c.read())
 	return cmd
 }
 
 // find returns the topics whose names have a text in them, or all.
 func (c *commands) find(text, sort string, internal bool) ([]monitor.Object, error) {
+	if err := term.CheckTopicProtocol(c.protocol); err != nil {
+		return nil, err
+	}
 	q := url.Values{"kind": {"topic"}, "sort": {sort}}
 	if text != "" {
 		q.Set("name", text)
@@ -96,14 +97,15 @@ func (c *commands) list() *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List topics",
 		Long:    "List topics. FILTER selects topics whose name contains it.",
-		Example: "  trine topic list --sort bytes",
+		Example: "  trine topic list --sort size",
 		Args:    cobra.MaximumNArgs(1),
 	}
 	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics")
-	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name, protocol (ascending) or stored, bytes, in, out, groups (descending)")
+	cmd.Flags().StringVar(&sort, "sort", "name", "sort field: name, protocol (ascending) or messages, size, in, out, groups (descending)")
+	term.Offer(cmd, "sort", "name", "protocol", "messages", "size", "in", "out", "groups")
 	fetch := func(args []string) ([]monitor.Object, error) {
 		text := strings.Join(args, "")
-		return c.find(text, remote.Sort(sort, "name", "protocol"), internal)
+		return c.find(text, remote.Sort(strings.NewReplacer("messages", "stored", "size", "bytes").Replace(sort), "name", "protocol"), internal)
 	}
 	return term.Show(cmd, fetch, func(w io.Writer, all []monitor.Object) error {
 		const sizeColumn = 4
@@ -139,67 +141,38 @@ func about(o *monitor.Object) url.Values {
 	return url.Values{"protocol": {string(o.Protocol)}, "name": {o.Name}}
 }
 
-// missing replaces the error of a request with a suggestion if the topic does not exist.
-func (c *commands) missing(err error, name string) error {
-	if r := (*remote.Refusal)(nil); !errors.As(err, &r) || r.TooOld {
+// missing replaces the error of a request with a suggestion if one of its topics does not exist.
+func (c *commands) missing(err error, names ...string) error {
+	if _, partial := errors.AsType[*operation.PartialError](err); partial || !remote.NotFound(err) {
 		return err
 	}
-	// Kafka rejects RocketMQ's settings before it looks for the topic.
-	if _, near := c.one(name); errors.Is(near, errRocketTopic) || near != nil && remote.NotFound(err) {
-		return near
+	for _, name := range names {
+		if _, near := c.one(name); near != nil {
+			return near
+		}
 	}
 	return err
 }
 
-// ask shows what the topics contain, and asks for confirmation.
-func (c *commands) ask(yes bool, does string, args []string) error {
-	if yes || !term.Asked() {
-		return nil
-	}
-	var what []string
-	for _, name := range args {
-		o, err := c.one(name)
-		if err != nil {
-			return err
-		}
-		text := interop.Find(o.Protocol).Product + " topic " + term.Text(name)
-		if o.Stored != nil {
-			text += " with " + term.Count(*o.Stored, "message")
-		}
-		if o.Groups != nil && *o.Groups > 0 {
-			text += ", read by " + term.Count(int64(*o.Groups), "consumer group")
-		}
-		what = append(what, text)
-	}
-	return term.Confirm(false, fmt.Sprintf("This will %s %s.", does, strings.Join(what, "; ")))
-}
-
 func (c *commands) purge() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{
 		Use:     "purge NAME",
 		Aliases: []string{"empty"},
 		Short:   "Delete all messages from a topic",
-		Long:    "Delete all messages from a topic. The topic is kept, and its offsets are not reset.",
-		Example: "  trine topic purge clicks",
-		Args:    exact("clicks"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.ask(yes, "purge", args); err != nil {
-				return err
-			}
-			o, err := c.one(args[0])
-			if err != nil {
-				return err
-			}
-			ask := map[string]string{"protocol": string(o.Protocol), "name": o.Name}
-			if err := c.Call(http.MethodPost, "purge", nil, ask, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Purged topic %q.\n", args[0])
-			return nil
-		},
+		Long: "Delete all messages from a topic. The topic is kept, and its offsets are not reset.\n" +
+			"If a partition is unavailable, nothing is deleted.",
+		Example:           "  trine topic purge clicks",
+		Args:              exact("clicks"),
 		ValidArgsFunction: c.complete(1),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	change := c.Changer(cmd, remote.Destroys)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		o, err := c.one(args[0])
+		if err != nil {
+			return err
+		}
+		return change.Run(remote.Say("Purged topic %q.", o.Name),
+			remote.Request{Method: http.MethodPost, Path: "purge", Body: monitor.Ref{Protocol: o.Protocol, Name: o.Name}})
+	}
 	return cmd
 }

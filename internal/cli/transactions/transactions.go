@@ -1,14 +1,15 @@
 package transactions
 
 import (
-	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -30,18 +31,18 @@ func Transaction() *cobra.Command {
 		Short:   "List and abort open Kafka and RocketMQ transactions",
 		Example: "  trine transaction list\n  trine transaction abort payments-1"}
 	c.Flags(cmd)
-	cmd.PersistentFlags().StringVar(&c.protocol, "protocol", "", "protocol of the transactions: "+interop.Words(interop.WithTopics(), "or"))
-	_ = cmd.RegisterFlagCompletionFunc("protocol", cobra.FixedCompletions(interop.WithTopics(), cobra.ShellCompDirectiveNoFileComp))
+	term.TopicProtocolVar(cmd, &c.protocol, "protocol of the transactions: %s")
 	cmd.AddCommand(c.list(), c.describe(), c.abort())
 	return cmd
 }
 
 // find returns the transactions that match the filters in q, the oldest first.
 func (c *commands) find(q url.Values) ([]monitor.Transaction, error) {
-	if c.protocol != "" && !slices.Contains(interop.WithTopics(), c.protocol) {
-		return nil, fmt.Errorf("invalid --protocol %q (use %s)", c.protocol, interop.Words(interop.WithTopics(), "or"))
+	if err := term.CheckTopicProtocol(c.protocol); err != nil {
+		return nil, err
 	}
 	q.Set("protocol", c.protocol)
+	maps.DeleteFunc(q, func(_ string, values []string) bool { return len(values) == 0 || values[0] == "" })
 	q.Set("page_size", "500")
 	q.Set("fresh", "1")
 	all := []monitor.Transaction{}
@@ -64,9 +65,6 @@ func (c *commands) find(q url.Values) ([]monitor.Transaction, error) {
 
 // one returns the transaction with an ID. If a RocketMQ message was sent twice, that is the older copy.
 func (c *commands) one(id string) (*monitor.Transaction, error) {
-	if id == "" {
-		return nil, errors.New("the transaction ID must not be empty")
-	}
 	found, err := c.find(url.Values{"id": {id}})
 	switch {
 	case err != nil:
@@ -77,6 +75,17 @@ func (c *commands) one(id string) (*monitor.Transaction, error) {
 		return nil, fmt.Errorf("transaction %q exists in both Kafka and RocketMQ; select one with --protocol", id)
 	}
 	return &found[0], nil
+}
+
+func (c *commands) complete(_ *cobra.Command, args []string, _ string) (ids []cobra.Completion, _ cobra.ShellCompDirective) {
+	c.HTTP.Timeout = 2 * time.Second
+	var page monitor.TransactionPage
+	if len(args) == 0 && c.Call(http.MethodGet, "transactions", nil, nil, &page) == nil {
+		for _, t := range page.Items {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids, cobra.ShellCompDirectiveNoFileComp
 }
 
 func timeout(t *monitor.Transaction) any {
@@ -121,6 +130,7 @@ func (c *commands) list() *cobra.Command {
 		Args:    cobra.MaximumNArgs(1),
 	}
 	cmd.Flags().StringVar(&state, "state", "", "state of the transactions to list: "+interop.Words(states, "or"))
+	term.Offer(cmd, "state", states...)
 	fetch := func(args []string) ([]monitor.Transaction, error) {
 		if state != "" && !slices.Contains(states, state) {
 			return nil, fmt.Errorf("invalid --state %q (use %s)", state, interop.Words(states, "or"))
@@ -141,11 +151,12 @@ func (c *commands) list() *cobra.Command {
 
 func (c *commands) describe() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "describe ID",
-		Aliases: []string{"show"},
-		Short:   "Show an open transaction's producer and partitions",
-		Example: "  trine transaction describe payments-1",
-		Args:    term.OneArg("a transaction ID", "payments-1"),
+		Use:               "describe ID",
+		Aliases:           []string{"show"},
+		Short:             "Show an open transaction's producer and partitions",
+		Example:           "  trine transaction describe payments-1",
+		Args:              term.OneArg("a transaction ID", "payments-1"),
+		ValidArgsFunction: c.complete,
 	}
 	fetch := func(args []string) (*monitor.Transaction, error) { return c.one(args[0]) }
 	return term.Show(cmd, fetch, print)
@@ -177,20 +188,7 @@ func print(w io.Writer, t *monitor.Transaction) error {
 	return table.End("No partitions.")
 }
 
-// consequence explains what aborting a transaction does.
-func consequence(t *monitor.Transaction) string {
-	switch {
-	case t.Producer == nil:
-		return "Its message moves to TRANS_CHECK_MAX_TIME_TOPIC and status checks stop. If its producer commits later, " +
-			"the message is still delivered."
-	case t.State == monitor.TransactionHanging:
-		return "Its records will never be delivered to read_committed consumers of this partition."
-	}
-	return "Its records will never be delivered to read_committed consumers, and its producer's commit will fail."
-}
-
 func (c *commands) abort() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{
 		Use:   "abort ID",
 		Short: "Abort an open transaction",
@@ -199,30 +197,18 @@ func (c *commands) abort() *cobra.Command {
 			"producer is fenced. A transaction that is already committing is never aborted.\n\n" +
 			"A RocketMQ half message moves to TRANS_CHECK_MAX_TIME_TOPIC, as after its last status check. RocketMQ cannot\n" +
 			"fence a producer, so the message is still delivered if its producer commits it later.",
-		Example: "  trine transaction abort payments-1",
-		Args:    term.OneArg("a transaction ID", "payments-1"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			t, err := c.one(args[0])
-			if err != nil {
-				return err
-			}
-			if err := t.Abortable(); err != nil {
-				return err
-			}
-			if !yes {
-				fmt.Fprintf(cmd.ErrOrStderr(), "This will abort transaction %q (%s for %v). %s\n", t.ID, t.State, term.Age(&t.AgeMs), consequence(t))
-				if err := term.RequireYes(cmd.InOrStdin(), cmd.ErrOrStderr()); err != nil {
-					return err
-				}
-			}
-			q := url.Values{"protocol": {string(t.Protocol)}, "id": {t.ID}, "started": {strconv.FormatInt(t.Started, 10)}}
-			if err := c.Call(http.MethodDelete, "transaction", q, nil, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Aborted transaction %q.\n", t.ID)
-			return nil
-		},
+		Example:           "  trine transaction abort payments-1",
+		Args:              term.OneArg("a transaction ID", "payments-1"),
+		ValidArgsFunction: c.complete,
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	change := c.Changer(cmd, remote.RequiresYes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		t, err := c.one(args[0])
+		if err != nil {
+			return err
+		}
+		q := url.Values{"protocol": {string(t.Protocol)}, "id": {t.ID}, "started": {strconv.FormatInt(t.Started, 10)}}
+		return change.Run(remote.Say("Aborted transaction %q.", t.ID), remote.Request{Method: http.MethodDelete, Path: "transaction", Query: q})
+	}
 	return cmd
 }

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/interop/sharing"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/admin"
 	"trine/internal/protocol/kafka/bulkapi"
@@ -15,6 +16,7 @@ import (
 	"trine/internal/protocol/kafka/failover"
 	"trine/internal/protocol/kafka/fetch"
 	"trine/internal/protocol/kafka/groups"
+	"trine/internal/protocol/kafka/httpapi"
 	"trine/internal/protocol/kafka/metadata"
 	"trine/internal/protocol/kafka/operator"
 	"trine/internal/protocol/kafka/produce"
@@ -178,7 +180,7 @@ func (f *Front) SetMigration(m Migration) {
 	f.groups.SetMigration(m)
 }
 
-// Server returns the component that serves connections, and requests from the HTTP API.
+// Server returns the component that serves connections.
 func (f *Front) Server() *conn.Server { return f.server }
 
 // Topics returns the component that keeps the topics.
@@ -186,6 +188,12 @@ func (f *Front) Topics() *topics.Manager { return f.topics }
 
 // Monitor returns the operator's view of the groups and transactions.
 func (f *Front) Monitor() *operator.Monitor { return f.monitor }
+
+// Operations returns the administrative operations for Trine's API.
+func (f *Front) Operations() *httpapi.Operations {
+	return &httpapi.Operations{Node: f.node, Topics: f.topics, Quotas: &f.quotas, Shares: sharing.Open(f.node.Core, f.node.Log),
+		GroupSettings: &f.groupSettings, GroupDefaults: f.cfg.Groups.Shown()}
+}
 
 // Bulk returns what the HTTP API needs to produce and show records.
 func (f *Front) Bulk() bulkapi.Protocol {

@@ -23,6 +23,7 @@
 //	query         lookups by time, message ID and key
 //	delay         delay levels, timers and recalls
 //	transaction   half messages, commits and checks
+//	groupconfig   the settings of consumer groups
 //	admin         topics, groups, settings and statistics
 //	nameserver    routes, and the key-value table
 //	acl           users and permissions

@@ -16,6 +16,7 @@ import (
 	"trine/internal/protocol/rocketmq/delay"
 	"trine/internal/protocol/rocketmq/env"
 	"trine/internal/protocol/rocketmq/gateway"
+	"trine/internal/protocol/rocketmq/groupconfig"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/lite"
 	"trine/internal/protocol/rocketmq/maintenance"
@@ -95,7 +96,7 @@ type Front struct {
 	acl        *acl.Server
 	routes     *nameserver.Groups
 	nameServer *nameserver.Server
-	groups     *admin.Groups
+	groups     *groupconfig.Store
 	sends      *send.Service
 	pulls      *pull.Service
 	lite       *lite.Service
@@ -110,15 +111,15 @@ func New(c front.Core, o Options) *Front {
 	view := topology.NewView(c, o.Default, o.MessageMax)
 	view.HasBucket, view.Shares = o.HasBucket, sharing.Open(c, o.Log)
 	node := &env.Node{Core: c, View: view, Log: o.Log, Account: o.Account, Traffic: o.Traffic, Figures: stats.New(), Region: o.Region}
-	f := &Front{Node: node, Available: availability.New(node), groups: admin.NewGroups(), reconciler: maintenance.NewReconciler(node)}
+	f := &Front{Node: node, Available: availability.New(node), groups: groupconfig.NewStore(), reconciler: maintenance.NewReconciler(node)}
 	f.routes = nameserver.NewGroups(c, view, nameserver.Options{Cluster: o.Cluster, PortStep: o.PortStep, NoAuto: o.NoAuto})
 	f.nameServer = nameserver.New(f.routes, o.Names)
 	f.acl = newACL(node, f.groups, o)
 	f.conns = &conn.Server{Node: node, Routes: f.routes, ACL: f.acl, Gate: o.Gate}
 	f.Store = store.New(node, f.Available, message.NewEncoder(o.Region, o.Cluster))
 
-	// These two calls go to components that are created later, because they depend on their callers.
-	recordGroup := func(name string) { f.Admin.RecordGroup(name) }
+	recordGroup := func(name string) { f.groups.Record(c.Cluster(), name) }
+	// The pop service is created later, because it depends on the offsets.
 	offsetCommitted := func(group string, q *topology.Queue, offset core.Offset) { f.Pop.Went(group, q, offset) }
 	f.Offsets = offsets.New(node, f.Available, f.Store, offsetCommitted)
 	f.Members = membership.New(node, f.Available.Reach, f.groups, recordGroup)
@@ -126,17 +127,14 @@ func New(c front.Core, o Options) *Front {
 	f.timer = &delay.Timer{Node: node, Available: f.Available, Store: f.Store, Offsets: f.Offsets}
 	f.Transactions = &transaction.Service{Node: node, Available: f.Available, Store: f.Store, Offsets: f.Offsets, Members: f.Members,
 		Routes: f.routes, Peers: o.Nodes}
-	forPop := popHost{&node.Timers, f.Store.Encoder, node, f.Available, f.Store, f.groups, f.Offsets, f.Members}
-	f.Pop = pop.New(c, view, forPop, pop.Options{Bytes: o.PullBytes, Account: o.Account, Log: o.Log})
-	forAdmin := &adminHost{Registry: f.Members, Timers: &node.Timers, Encoder: f.Store.Encoder, node: node, available: f.Available,
-		store: f.Store, offsets: f.Offsets, pop: f.Pop, nameServer: f.nameServer}
-	f.Admin = admin.New(c, view, f.groups, node.Figures, forAdmin, admin.Options{Cluster: o.Cluster, NoAuto: o.NoAuto, Disk: o.Disk,
-		Unflushed: o.Unflushed})
+	f.Pop = pop.New(c, view, pop.Options{Node: node, Groups: f.groups, Available: f.Available, Offsets: f.Offsets, Store: f.Store,
+		ClientIDs: f.Members.ClientIDs, Bytes: o.PullBytes, Account: o.Account, Log: o.Log})
 	f.watch()
 
-	f.lite = lite.New(c, lite.Options{View: view, Groups: f.groups, Host: forPop, Orphaned: f.Available.SlavesOnly, Bytes: o.PullBytes,
-		IndexBytes: o.LiteBytes, Account: o.Account, Log: o.Log})
-	forAdmin.lite = f.lite
+	f.lite = lite.New(c, lite.Options{View: view, Groups: f.groups, Node: node, Store: f.Store, Orphaned: f.Available.SlavesOnly,
+		Bytes: o.PullBytes, IndexBytes: o.LiteBytes, Account: o.Account, Log: o.Log})
+	f.Admin = admin.New(node, admin.Options{Available: f.Available, Store: f.Store, Groups: f.groups, Offsets: f.Offsets, Members: f.Members,
+		Pop: f.Pop, Lite: f.lite, NameServer: f.nameServer, Cluster: o.Cluster, NoAuto: o.NoAuto, Disk: o.Disk, Unflushed: o.Unflushed})
 	f.sends = &send.Service{Node: node, Available: f.Available, Store: f.Store, Groups: f.groups, Members: f.Members, Lite: f.lite,
 		ClusterName: o.Cluster, AutoCreateTopics: !o.NoAuto, Timeout: o.SendWaitMax}
 	f.pulls = &pull.Service{Node: node, Available: f.Available, Encoder: f.Store.Encoder, Groups: f.groups, Members: f.Members,
@@ -149,7 +147,7 @@ func New(c front.Core, o Options) *Front {
 	return f
 }
 
-func newACL(node *env.Node, groups *admin.Groups, o Options) *acl.Server {
+func newACL(node *env.Node, groups *groupconfig.Store, o Options) *acl.Server {
 	return acl.New(node.Cluster(), acl.Options{Gate: o.Gate, Cluster: o.Cluster,
 		Aside:      func(do func(core.Now)) { node.After(0, do) },
 		LiteParent: func(group string) string { return groups.Of(group).LiteParent() },

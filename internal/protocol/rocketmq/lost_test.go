@@ -50,7 +50,7 @@ func TestAMessageThatIsSentBackComesAgain(t *testing.T) {
 	}
 	sendBack(r, "deleted", m, 1)
 	gone := make(chan error, 1)
-	s.Node.View.RemovePart("%RETRY%deleted", topology.HomeGroup(1), func(err error) { gone <- err })
+	s.Admin.RemoveTopic("%RETRY%deleted", []string{topology.HomeGroup(1)}, func(err error) { gone <- err })
 	if err := <-gone; err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestDelayedMessagesOfADeletedTopicDoNotHoldUpOthers(t *testing.T) {
 	WantCode(t, r.Produce("gone", 0, "DELAY\x011\x02", "lost"), wire.Success)
 	WantCode(t, r.Produce("topic", 0, "DELAY\x011\x02", "later"), wire.Success)
 	gone := make(chan error, 1)
-	s.Node.View.RemovePart("gone", topology.HomeGroup(1), func(err error) { gone <- err })
+	s.Admin.RemoveTopic("gone", []string{topology.HomeGroup(1)}, func(err error) { gone <- err })
 	if err := <-gone; err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 // Package impact derives the consequences of changes to the cluster metadata: the messages and replicas that they delete,
 // and the failures that the result tolerates.
 //
-// The operations on Kafka's and RocketMQ's topics preview their transaction with front.Preview, and pass the result to
-// [Assess], so that a plan describes the same changes that are later committed.
+// An operation on a Kafka or RocketMQ topic describes its change as an [Item], with a preview of its transaction. [Assess]
+// completes the description, and [Commit] later repeats the transaction, in batches if there are many items.
 package impact

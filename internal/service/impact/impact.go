@@ -13,6 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front"
+	"trine/internal/front/audit"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/front/reconcile"
 	"trine/internal/service/operation"
@@ -28,7 +29,15 @@ const (
 // Item is the change of one object.
 type Item struct {
 	operation.Change
-	Puts []core.Change // the preview of its transaction
+	Puts   []core.Change         // the preview of its transaction
+	Plan   func(*front.Tx) error // adds the change to a transaction; only Preview and Commit need it
+	Record audit.Record
+}
+
+// Preview sets Puts to what Plan would commit now.
+func (item *Item) Preview(c front.Cluster) (err error) {
+	item.Puts, err = front.Preview(c, item.Plan)
+	return err
 }
 
 // SetAll records the differences between two sets of settings, sorted by name.

@@ -44,11 +44,7 @@ func (s *Service) configsOf(res resource, selection settings.Asked, syncErr erro
 	case kmsg.ConfigResourceTypeTopic:
 		switch t, invalid := s.Topics.Get(res.name), settings.WrongName(res.name); {
 		case t != nil:
-			defaults := s.Topics.Defaults()
-			if t.HasUnflushedPartition() {
-				defaults = defaults.WithoutDefaultFlush()
-			}
-			return defaults.ShowTopic(t.Settings.Written, selection), nil
+			return s.Topics.Configs(t, selection), nil
 		case invalid != "":
 			return nil, errcode.Errorf(errcode.InvalidTopicException, "Topic name is invalid: %s", invalid)
 		case syncErr != nil:

@@ -48,7 +48,6 @@ func (s *Service) CreateTopics(r *conn.Request, req *kmsg.CreateTopicsRequest) {
 
 // createTopic calls done with the connection's lock held.
 func (s *Service) createTopic(r *conn.Request, t topics.NewTopic, validateOnly bool, done func(*topics.Creation, error)) {
-	t.ByOperator = r.IsLocal()
 	valid, err := s.Topics.Validate(t)
 	if err == nil {
 		err = r.ChargeMutations(valid.Partitions, 6)

@@ -20,17 +20,11 @@ type localWire struct {
 	ctx context.Context
 }
 
-// Refused records a missing permission. It skips DescribeConfigs, which the console sends for everyone who views a topic.
+// Refused records a missing permission.
 func (w localWire) Refused(r events.Refusal) {
-	if r.Remedy != nil && r.Remedy.Operation != auth.DescribeConfigs.ACLName() {
+	if r.Remedy != nil {
 		auth.RecordRefusal(w.ctx, w.Info().Remote.String(), r)
 	}
-}
-
-// IsLocal reports whether the request came through [Server.Do] instead of from a Kafka client.
-func (r *Request) IsLocal() bool {
-	_, local := r.conn.w.(localWire)
-	return local
 }
 
 // Do serves one request for a user who has logged in elsewhere, with the same permission checks and quotas as on a

@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
 	"trine/internal/front/reconcile"
 	"trine/internal/protocol/kafka/settings"
+	"trine/internal/protocol/kafka/topics"
 	"trine/internal/service/monitor"
 )
 
@@ -20,25 +20,17 @@ type Description struct {
 	Settings []monitor.Setting `json:"settings"`
 }
 
-func (a *asker) describe(name string) (*Description, error) {
-	q := kmsg.NewPtrDescribeConfigsRequest()
-	q.IncludeSynonyms, q.IncludeDocumentation = true, true
-	q.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}}
-	r, err := ask[*kmsg.DescribeConfigsResponse](a, q, 4)
+// Describe returns the settings of a topic.
+func (o *Operations) Describe(name string) (*Description, error) {
+	t, err := o.find(name)
 	if err != nil {
 		return nil, err
 	}
-	topic := &r.Resources[0]
-	if topic.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-		return nil, &refusal{fmt.Sprintf("topic %q not found", name), kerr.UnknownTopicOrPartition}
-	}
-	if err := told(topic.ErrorCode, topic.ErrorMessage); err != nil {
-		return nil, err
-	}
 	d := &Description{Name: name}
-	for i := range topic.Configs {
-		d.Settings = append(d.Settings, settingOf(&topic.Configs[i]))
+	for _, config := range o.Topics.Configs(t, settings.Asked{Synonyms: true, Texts: true}) {
+		d.Settings = append(d.Settings, settingOf(&config))
 	}
+	d.warnAboutMinInSync(o.Node.Core.Streams().List(topics.StreamPrefix + name + "/"))
 	return d, nil
 }
 

@@ -1,8 +1,5 @@
-// Package httpapi provides the HTTP endpoints through which the console and the command line describe, create,
-// alter and delete Kafka topics. [Server] handles them, and [Topic] is the request body.
+// Package httpapi provides the operations through which the console, the command line and a file of definitions manage
+// Kafka's topics. They plan the same transactions as Kafka's own requests, with the methods of topics.Manager.
 //
-//	GET    /api/trine/v1/topics?name=clicks
-//	POST   /api/trine/v1/topics              {"name":"clicks","partitions":4,"copies":3,"settings":{…}}
-//	PATCH  /api/trine/v1/topics?name=clicks  {"partitions":8,"settings":{"retention.ms":"60000","cleanup.policy":null}}
-//	DELETE /api/trine/v1/topics?name=clicks
+// Start reading at [Operations]. [Routes] adds the permission checks, and [Definitions] applies many changes at once.
 package httpapi

@@ -189,7 +189,9 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	h.Replicas.Add(k.Topics().ReplicaSubject())
 	h.HTTP.ServeBulk(h.Protocol, k.Bulk())
 	h.HTTP.Expose("/metrics/kafka", k.Monitor().Exporter(h.HTTP.Survey))
-	h.HTTP.Handle(httpapi.Path, &httpapi.Server{Kafka: k.Server(), Gate: h.Gate, Cluster: h.Core.Cluster(), Streams: h.Core.Streams()})
+	operations := k.Operations()
+	h.HTTP.Route(httpapi.Routes(operations, h.Gate)...)
+	h.HTTP.Define(httpapi.Definitions{Operations: operations})
 	all, err := c.doors(&h.Node)
 	if err != nil {
 		return err

@@ -63,12 +63,20 @@ func (m *Manager) Validate(n NewTopic) (*Creation, error) {
 func (m *Manager) Create(n NewTopic, done func(*Creation, error)) {
 	var c *Creation
 	m.create(n.Name, func(tx *front.Tx) (err error) {
-		m.lockName(tx, n.Name)
-		if c, err = m.Validate(n); err == nil {
-			m.planCreation(tx, c)
-		}
+		c, err = m.PlanCreation(tx, n)
 		return err
 	}, func(err error) { done(c, err) })
+}
+
+// PlanCreation validates a request for a topic, and adds its creation to a transaction.
+func (m *Manager) PlanCreation(tx *front.Tx, n NewTopic) (*Creation, error) {
+	m.Read(tx, n.Name)
+	m.lockName(tx, n.Name)
+	c, err := m.Validate(n)
+	if err == nil {
+		m.planCreation(tx, c)
+	}
+	return c, err
 }
 
 func (m *Manager) create(name string, plan func(*front.Tx) error, done func(error)) {

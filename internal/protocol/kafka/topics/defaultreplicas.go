@@ -26,6 +26,24 @@ func hasExplicitReplicas(s *core.Stream) bool {
 	return bytes.Contains(s.Labels, []byte(`"explicit_replicas"`))
 }
 
+// ReplicationFactor returns the replication factor of the topic's partitions, or 0 if they differ. It also reports whether
+// a client or an operator has specified it.
+func (t *Topic) ReplicationFactor() (factor int, explicit bool) {
+	for _, p := range t.Partitions {
+		switch s := p.Stream.Load(); {
+		case s == nil:
+		case factor == 0:
+			factor, explicit = s.Policy.Copies, hasExplicitReplicas(s)
+		case factor != s.Policy.Copies:
+			return 0, false
+		}
+	}
+	return factor, explicit
+}
+
+// MinReplicas returns the configured minimum for the replication factor of a new topic, or 0.
+func (m *Manager) MinReplicas() int { return m.cfg.MinReplicas }
+
 // clusterDefaults returns the broker settings that follow from the cluster's default number of replicas. The minimum of
 // in-sync replicas always lets one node fail, so it is 1 in a cluster with fewer than three nodes that store messages.
 func (m *Manager) clusterDefaults() map[string]string {
@@ -150,6 +168,12 @@ func (m *Manager) replicaSource(s *core.Stream) replicas.Source {
 // Resize returns the alteration that gives a partition an explicit replication factor. That factor limits the minimum of
 // in-sync replicas. If the minimum rises, the reconciler applies it when the new replicas have caught up.
 func (m *Manager) Resize(s *core.Stream, factor int) core.Alteration {
+	name, _, _ := SplitStreamName(s.Name)
+	return m.resize(m.Get(name), s, factor)
+}
+
+// resize is like Resize for a partition of t, which may be nil.
+func (m *Manager) resize(t *Topic, s *core.Stream, factor int) core.Alteration {
 	p := s.Policy
 	p.Copies, p.MinInSync = factor, min(p.MinInSync, factor)
 	labels := s.Labels
@@ -157,8 +181,6 @@ func (m *Manager) Resize(s *core.Stream, factor int) core.Alteration {
 		labels = []byte("{}")
 	}
 	labels = interop.Edit(labels, func(fields interop.Fields) { fields.Set("explicit_replicas", true) })
-	name, _, _ := SplitStreamName(s.Name)
-	t := m.Get(name)
 	if t == nil {
 		return core.Alteration{Policy: &p, Labels: labels}
 	}

@@ -20,7 +20,7 @@ func nameLock(name string) string {
 	if !strings.ContainsAny(name, "._") {
 		return ""
 	}
-	return nameLockPrefix + strings.ReplaceAll(name, ".", "_")
+	return nameLockPrefix + NormalizedName(name)
 }
 
 // lockName makes a transaction conflict with the creation of any topic whose name collides.
@@ -49,28 +49,15 @@ func (m *Manager) checkName(name string) error {
 
 // collision returns the first name of another topic that differs only in '.' and '_', or "".
 func (r *Registry) collision(name string) (first string) {
-	if !strings.ContainsAny(name, "._") {
-		return ""
-	}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	for other := range r.byName {
-		if other != name && collide(name, other) && (first == "" || other < first) {
+	for _, other := range r.similar[NormalizedName(name)] {
+		if other != name && (first == "" || other < first) {
 			first = other
 		}
 	}
 	return first
 }
 
-func collide(a, b string) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	isSeparator := func(ch byte) bool { return ch == '.' || ch == '_' }
-	for i := range len(a) {
-		if a[i] != b[i] && !(isSeparator(a[i]) && isSeparator(b[i])) {
-			return false
-		}
-	}
-	return true
-}
+// NormalizedName returns a text that is the same for names that collide.
+func NormalizedName(name string) string { return strings.ReplaceAll(name, ".", "_") }

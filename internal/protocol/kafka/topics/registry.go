@@ -51,13 +51,14 @@ type Registry struct {
 	mu      sync.RWMutex
 	byName  map[string]*Topic
 	byID    map[[16]byte]*Topic
+	similar map[string][]string     // the names that can collide, by their NormalizedName
 	streams map[string]*core.Stream // by name; a stream may arrive before its topic
 }
 
 // NewRegistry returns an empty registry, whose topics take their defaults from brokers.
 func NewRegistry(node *env.Node, brokers *settings.BrokerStore, observer Observer) *Registry {
 	r := &Registry{node: node, brokers: brokers, observer: observer,
-		byName: map[string]*Topic{}, byID: map[[16]byte]*Topic{}, streams: map[string]*core.Stream{}}
+		byName: map[string]*Topic{}, byID: map[[16]byte]*Topic{}, similar: map[string][]string{}, streams: map[string]*core.Stream{}}
 	r.version.Store(1)
 	return r
 }
@@ -127,6 +128,15 @@ func (r *Registry) Version() uint64 { return r.version.Load() }
 // Defaults returns the current broker settings, from which topics take their defaults.
 func (r *Registry) Defaults() *settings.Broker { return r.brokers.Now() }
 
+// Configs returns the selected settings of a topic, with their sources.
+func (r *Registry) Configs(t *Topic, selection settings.Asked) []settings.Config {
+	defaults := r.Defaults()
+	if t.HasUnflushedPartition() {
+		defaults = defaults.WithoutDefaultFlush()
+	}
+	return defaults.ShowTopic(t.Settings.Written, selection)
+}
+
 // AutoCreates returns the setting auto.create.topics.enable.
 func (r *Registry) AutoCreates() bool { return r.Defaults().Bool(settings.AutoCreate) }
 
@@ -189,8 +199,7 @@ func (r *Registry) replace(name string, t *Topic) {
 		if t != nil && t.Revision < old.Revision {
 			return
 		}
-		delete(r.byID, old.ID)
-		delete(r.byName, name)
+		r.remove(old)
 	}
 	if t == nil {
 		return
@@ -203,8 +212,27 @@ func (r *Registry) replace(name string, t *Topic) {
 		t.Partitions[i] = &Partition{Index: int32(i)}
 		t.Partitions[i].Stream.Store(r.streams[StreamName(name, int32(i))])
 	}
-	r.byName[name], r.byID[t.ID] = t, t
+	r.insert(t)
 	r.applyLocalRules(t)
+}
+
+// insert adds a topic to the indexes. The caller holds r.mu.
+func (r *Registry) insert(t *Topic) {
+	r.byName[t.Name], r.byID[t.ID] = t, t
+	if strings.ContainsAny(t.Name, "._") {
+		key := NormalizedName(t.Name)
+		r.similar[key] = append(r.similar[key], t.Name)
+	}
+}
+
+// remove undoes insert.
+func (r *Registry) remove(t *Topic) {
+	delete(r.byID, t.ID)
+	delete(r.byName, t.Name)
+	key := NormalizedName(t.Name)
+	if r.similar[key] = slices.DeleteFunc(r.similar[key], func(name string) bool { return name == t.Name }); len(r.similar[key]) == 0 {
+		delete(r.similar, key)
+	}
 }
 
 // applyLocalRules passes the topic's flush limits and compaction deadline to this node's disk.
@@ -273,8 +301,7 @@ func (r *Registry) replaceShared(v *sharing.View, deleted bool) {
 		return // a client has created a topic with the same name concurrently
 	}
 	if old != nil {
-		delete(r.byID, old.ID)
-		delete(r.byName, v.Name)
+		r.remove(old)
 	}
 	if deleted {
 		return
@@ -292,5 +319,5 @@ func (r *Registry) replaceShared(v *sharing.View, deleted bool) {
 		p.Stream.Store(v.Logs[i].Stream)
 		t.Partitions = append(t.Partitions, p)
 	}
-	r.byName[t.Name], r.byID[t.ID] = t, t
+	r.insert(t)
 }

@@ -1,12 +1,10 @@
 package admin
 
 import (
-	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
 
-	"trine/internal/core"
 	"trine/internal/front/audit"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
@@ -24,9 +22,10 @@ func audited(effects *audit.Effects, done func(error), records ...audit.Record) 
 	}
 }
 
-var permissionNames = map[int]string{wire.PermRead | wire.PermWrite: "rw", wire.PermRead: "r", wire.PermWrite: "w", 0: "none"}
+// PermissionNames are the names of a topic's permission bits in Trine's API.
+var PermissionNames = map[int]string{wire.PermRead | wire.PermWrite: "rw", wire.PermRead: "r", wire.PermWrite: "w", 0: "none"}
 
-// topicRecord describes a change of a topic. Its attributes are a change, as in alterAttributes.
+// topicRecord describes a change of a topic. Its attributes are a change, as in topology.AlterAttributes.
 func (s *Service) topicRecord(name string, wishes []topology.Wish, attributes map[string]string) audit.Record {
 	operation := "topic.alter"
 	if s.view.Topic([]byte(name)) == nil {
@@ -45,48 +44,8 @@ func (s *Service) topicRecord(name string, wishes []topology.Wish, attributes ma
 	return remoting.Change(operation, name, "brokers", eachBroker(func(w topology.Wish) string { return w.Group }),
 		"read_queues", eachBroker(func(w topology.Wish) string { return strconv.Itoa(w.Read) }),
 		"write_queues", eachBroker(func(w topology.Wish) string { return strconv.Itoa(w.Write) }),
-		"permission", eachBroker(func(w topology.Wish) string { return permissionNames[w.Perm&(wire.PermRead|wire.PermWrite)] }),
+		"permission", eachBroker(func(w topology.Wish) string { return PermissionNames[w.Perm&(wire.PermRead|wire.PermWrite)] }),
 		"settings", remoting.AttributeList(attributes))
-}
-
-// groupRecords describes the documents of consumer groups by the settings that they change.
-func (s *Service) groupRecords(puts ...core.Change) (all []audit.Record) {
-	for _, put := range puts {
-		var g Group
-		_ = json.Unmarshal(put.Value, &g) // groupAsked has encoded it
-		before, after, changes := s.groups.Of(g.Name).flattened(), g.flattened(), map[string]*string{}
-		for name := range before {
-			if _, kept := after[name]; !kept {
-				changes[name] = nil
-			}
-		}
-		for name, value := range after {
-			if old, existed := before[name]; !existed || old != value {
-				changes[name] = &value
-			}
-		}
-		if !s.groups.Configured(g.Name) {
-			all = append(all, remoting.Change("group.create", g.Name, "settings", audit.Settings(changes)))
-		} else if len(changes) > 0 {
-			all = append(all, remoting.Change("group.alter", g.Name, "settings", audit.Settings(changes)))
-		}
-	}
-	return all
-}
-
-// flattened returns the fields and attributes of g by name.
-func (g *Group) flattened() map[string]string {
-	var fields map[string]json.RawMessage
-	_ = json.Unmarshal(wire.Encode(g), &fields)
-	all := map[string]string{}
-	for name, value := range fields {
-		all[name] = string(value)
-	}
-	delete(all, "attributes")
-	for name, value := range g.Attributes {
-		all[name] = value
-	}
-	return all
 }
 
 func brokerRecord(name string, lines []string) audit.Record {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rocketmq/membership"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/tier"
@@ -64,16 +65,16 @@ func (s *Service) relay(c *remoting.Conn, a remoting.Ask, q question, more func(
 	body []byte) {
 	answered := func(r *wire.Command) {
 		code, remark, said := r.Code, string(r.Remark), slices.Clone(r.Body)
-		s.host.After(0, func(core.Now) { // not under the other connection's lock
+		s.node.After(0, func(core.Now) { // not under the other connection's lock
 			c.Locked(func(core.Now) {
 				c.AnswerTo(a, code, remark)
 				c.EndBody(said)
 			})
 		})
 	}
-	s.host.After(0, func(core.Now) {
+	s.node.After(0, func(core.Now) {
 		var to *remoting.Conn // only a member: the request was authorized for this group
-		s.host.Tell(q.group, func(client string, member *remoting.Conn) {
+		s.o.Members.EachConsumer(q.group, func(client string, member *remoting.Conn) {
 			if client == q.client {
 				to = member
 			}
@@ -113,7 +114,7 @@ type subscriptionData struct {
 	Topic       string   `json:"topic"`
 }
 
-func (s Subscription) data() subscriptionData {
+func dataOf(s membership.Subscription) subscriptionData {
 	d := subscriptionData{Sub: s.Expression, Kind: s.Kind, Version: s.Version, Topic: s.Topic,
 		Tags: append([]string{}, s.Tags...), Codes: []int32{}} // tools cannot read null
 	for _, tag := range s.Tags {
@@ -126,10 +127,10 @@ func (s Subscription) data() subscriptionData {
 func (s *Service) querySubscription(c *remoting.Conn, _ string, _ core.Now) {
 	group, topic := c.Cmd.Str("group"), c.Cmd.Str("topic")
 	var newest *subscriptionData
-	for _, m := range s.host.Members(group) {
+	for _, m := range s.o.Members.Members(group) {
 		for _, sub := range m.Subs {
 			if sub.Topic == topic && (newest == nil || sub.Version > newest.Version) {
-				newest = new(sub.data())
+				newest = new(dataOf(sub))
 			}
 		}
 	}
@@ -150,11 +151,11 @@ func (s *Service) consumerConns(c *remoting.Conn, _ string, _ core.Now) {
 		Model string                      `json:"messageModel"`
 		Subs  map[string]subscriptionData `json:"subscriptionTable"`
 	}{Subs: map[string]subscriptionData{}}
-	for _, m := range s.host.Members(group) {
+	for _, m := range s.o.Members.Members(group) {
 		body.Conns = append(body.Conns, conn{m.Client, m.Addr, m.Language, m.Version})
 		body.From, body.Type, body.Model = m.From, m.Type, m.Model
 		for _, s := range m.Subs {
-			body.Subs[s.Topic] = s.data()
+			body.Subs[s.Topic] = dataOf(s)
 		}
 	}
 	if len(body.Conns) == 0 {
@@ -168,7 +169,7 @@ func (s *Service) consumerConns(c *remoting.Conn, _ string, _ core.Now) {
 func (s *Service) producerConns(c *remoting.Conn, _ string, _ core.Now) {
 	group := c.Cmd.Str("producerGroup")
 	var conns []conn
-	for _, p := range s.host.Producers()[group] {
+	for _, p := range s.o.Members.Producers()[group] {
 		conns = append(conns, conn{p.Client, p.Addr, p.Language, p.Version})
 	}
 	if len(conns) == 0 {
@@ -195,15 +196,15 @@ func (s *Service) consumerStatus(c *remoting.Conn, _ string, _ core.Now) {
 			c.ReplyTo(a, append(body, '}', '}'))
 		})
 	}
-	s.host.After(0, func(now core.Now) {
-		s.host.Tell(group, func(client string, m *remoting.Conn) {
+	s.node.After(0, func(now core.Now) {
+		s.o.Members.EachConsumer(group, func(client string, m *remoting.Conn) {
 			told := false
 			if only != "" && only != client {
 				return
 			}
 			left++
 			answer := func(table []byte) {
-				s.host.After(0, func(now core.Now) {
+				s.node.After(0, func(now core.Now) {
 					if told {
 						return
 					}
@@ -220,7 +221,7 @@ func (s *Service) consumerStatus(c *remoting.Conn, _ string, _ core.Now) {
 				w.Str("topic", topic)
 				w.Str("group", group)
 			}, nil, func(r *wire.Command) { answer(tableIn(r.Body, "messageQueueTable")) })
-			s.host.After(answerWait, func(core.Now) { answer(nil) })
+			s.node.After(answerWait, func(core.Now) { answer(nil) })
 		})
 		end(now)
 	})

@@ -113,23 +113,20 @@ func parseChanges(conf topology.GroupConf, lines, current []string) (*changes, e
 	return x, err
 }
 
-// applyConfig changes a broker's settings, and then its replication mode.
+// applyConfig changes a broker's replication mode, and then its settings. Only the former can still be refused.
 func (s *Service) applyConfig(group string, x *changes, now core.Stamp, done func(error)) {
-	mode := func(err error) {
-		if err != nil || !x.moded {
-			done(err)
-			return
-		}
-		s.view.SetGroup(group, func(conf *topology.GroupConf) {
-			latest, _ := parseChanges(*conf, x.lines, nil) // the lines are valid, and SetGroup checks their result
-			*conf = latest.conf
-		}, done)
+	settings := done
+	if len(x.settings) > 0 {
+		settings = onSuccess(func() { s.view.Set(group, x.settings, now, done) }, done)
 	}
-	if len(x.settings) == 0 {
-		s.core.Cluster().Sync(mode)
+	if !x.moded {
+		s.core.Cluster().Sync(settings)
 		return
 	}
-	s.view.Set(group, x.settings, now, mode)
+	s.view.SetGroup(group, func(conf *topology.GroupConf) {
+		latest, _ := parseChanges(*conf, x.lines, nil) // the lines are valid, and SetGroup checks their result
+		*conf = latest.conf
+	}, settings)
 }
 
 // config responds with a broker's settings.

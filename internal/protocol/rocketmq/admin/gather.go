@@ -66,10 +66,10 @@ func (s *Service) gather(sts []*core.Stream, all bool, ask func(i int, answer fu
 	wait := fullWait
 	if !all {
 		wait = slowWait
-		s.host.After(awayWait, func(core.Now) { g.giveUp(s.leaderless) })
+		s.node.After(awayWait, func(core.Now) { g.giveUp(s.leaderless) })
 	}
 	back := func() { g.answer(len(sts), func() {}) } // done is not called before gather returned
-	s.host.After(wait, func(core.Now) {
+	s.node.After(wait, func(core.Now) {
 		g.giveUp(func(*core.Stream) bool { return true })
 		back()
 	})

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rocketmq/offsets"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -47,11 +48,11 @@ func (s *Service) survey(qs []*topology.Queue, stamp core.Stamp, all bool, done 
 	}
 	ask := func(i int, answer func(take func())) {
 		e, kind := &es[i/len(kinds)], kinds[i%len(kinds)]
-		if !all && kind != core.FindStart && kind != core.FindEnd && s.host.Orphaned(sts[i]) {
+		if !all && kind != core.FindStart && kind != core.FindEnd && s.o.Available.SlavesOnly(sts[i]) {
 			answer(func() { e.at = -1 }) // slaves tell where a queue begins and ends, and no times
 			return
 		}
-		locate := s.host.Locate
+		locate := s.o.Store.Find
 		if kind == core.FindLastest || kind == core.FindStamp && stamp == oldestEstimate {
 			locate = s.estimateStamp
 		}
@@ -75,7 +76,7 @@ func (s *Service) survey(qs []*topology.Queue, stamp core.Stamp, all bool, done 
 	s.gather(sts, all, ask, func(i int) { es[i/len(kinds)].err = errSilent }, func() { done(es) })
 }
 
-// estimateStamp is like Host.Locate for callers that need only a timestamp. For messages in tiered storage, it returns
+// estimateStamp is like store.Store.Find for callers that need only a timestamp. For messages in tiered storage, it returns
 // the highest timestamp of their object.
 func (s *Service) estimateStamp(st *core.Stream, find core.Find, done func(core.Found, error)) {
 	find.Stream = st.ID
@@ -184,13 +185,13 @@ func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 		stamp = noTime
 	}
 	force = force || to >= 0 && only >= 0 // mqadmin omits isForce when it specifies the offset of one queue
-	s.host.Current(func(error) {
+	s.o.Offsets.Sync(func(error) {
 		if !s.exists(group) {
 			c.Locked(func(core.Now) { c.FailTo(a, wire.GroupNotExist, "Group "+group+" does not exist") })
 			return
 		}
 		s.survey(qs, stamp, true, func(es []ends) {
-			var ps []Place
+			var ps []offsets.Place
 			es = slices.DeleteFunc(es, func(e ends) bool { return e.err != nil }) // they stay where they are
 			for i := range es {
 				e := &es[i]
@@ -200,16 +201,16 @@ func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 				case stamp < 0 || e.at < 0:
 					e.at = e.end
 				}
-				if old, known := s.host.Committed(group, e.queue); known && !force && old < e.at {
+				if old, known := s.o.Offsets.Committed(group, e.queue); known && !force && old < e.at {
 					e.at = old
 				}
-				ps = append(ps, Place{e.queue, e.at})
+				ps = append(ps, offsets.Place{Queue: e.queue, At: e.at})
 			}
 			if len(ps) == 0 {
 				c.Locked(func(core.Now) { c.FailTo(a, wire.SystemError, "all queues of topic "+topic+" are unreachable") })
 				return
 			}
-			s.host.Seek(group, ps, true, func(err error) {
+			s.seek(group, ps, true, func(err error) {
 				if err != nil {
 					c.Finish(a, err)
 					return
@@ -221,6 +222,16 @@ func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 	})
 }
 
+// seek moves a group's pop consumers, and then begins a new generation of its offsets. In that order, a node that knows
+// the generation can find the pop consumers' new position. After a reset, the group's commits are ignored until it pulls.
+func (s *Service) seek(group string, to []offsets.Place, reset bool, done func(error)) {
+	byQueue := map[*topology.Queue]core.Offset{}
+	for _, p := range to {
+		byQueue[p.Queue] = p.At
+	}
+	s.o.Pop.Seek(group, byQueue, onSuccess(func() { s.o.Offsets.Reset(group, to, reset, done) }, done))
+}
+
 // tellReset sends code 220 to the members of a group that are connected here. Each member gets the form that its
 // client parses, regardless of mqadmin's option --cplus, so a group can mix clients.
 //
@@ -228,10 +239,10 @@ func (s *Service) resetOffsets(c *remoting.Conn, broker string, _ core.Now) {
 // each reset blocks one of its network threads, and it deadlocks if none is left.
 func (s *Service) tellReset(topic, group string, es []ends, everyNode bool) {
 	table, list := offsetTable(es, appendOffset), resetList(topic, es)
-	s.host.Tell(group, func(client string, m *remoting.Conn) {
+	s.o.Members.EachConsumer(group, func(client string, m *remoting.Conn) {
 		body := table
 		if m.Language == wire.LanguageCPP {
-			if everyNode && s.host.LastNode(group, client) > s.core.Self().Node {
+			if everyNode && s.o.Members.LastNode(group, client) > s.core.Self().Node {
 				return
 			}
 			body = list
@@ -272,16 +283,16 @@ func (s *Service) cloneOffsets(c *remoting.Conn, broker string, _ core.Now) {
 		return
 	}
 	broker = brokerName(c, broker)
-	s.host.Current(func(err error) {
+	s.o.Offsets.Sync(func(err error) {
 		topics := []string{topic}
 		if topic == "" {
-			topics = s.host.Consumed()[from]
+			topics = s.o.Offsets.Consumed()[from]
 		}
-		var ps []Place
+		var ps []offsets.Place
 		for _, topic := range topics {
 			for _, q := range s.queues(topic, broker) {
-				if at, known := s.host.Committed(from, q); known {
-					ps = append(ps, Place{q, at})
+				if at, known := s.o.Offsets.Committed(from, q); known {
+					ps = append(ps, offsets.Place{Queue: q, At: at})
 				}
 			}
 		}
@@ -289,6 +300,6 @@ func (s *Service) cloneOffsets(c *remoting.Conn, broker string, _ core.Now) {
 			c.Finish(a, err)
 			return
 		}
-		s.host.Seek(to, ps, false, func(err error) { c.Finish(a, err) })
+		s.seek(to, ps, false, func(err error) { c.Finish(a, err) })
 	})
 }

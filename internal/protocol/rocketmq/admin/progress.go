@@ -31,7 +31,7 @@ func (s *Service) progress(group string, qs []*topology.Queue, done func([]place
 	ps, sts := make([]place, len(qs)), make([]*core.Stream, len(qs))
 	for i, q := range qs {
 		ps[i].queue, sts[i] = q, q.Stream.Load()
-		ps[i].at, _ = s.host.Committed(group, q)
+		ps[i].at, _ = s.o.Offsets.Committed(group, q)
 	}
 	ask := func(i int, answer func(take func())) {
 		p := &ps[i]
@@ -94,10 +94,10 @@ func (s *Service) appendStats(b []byte, group string, qs []*topology.Queue, ps [
 func (s *Service) consumeStats(c *remoting.Conn, group string, _ core.Now) {
 	name, topic, a := c.Cmd.Str("consumerGroup"), c.Cmd.Str("topic"), c.Ask()
 	group = brokerName(c, group)
-	s.host.Current(func(error) {
+	s.o.Offsets.Sync(func(error) {
 		topics := []string{topic}
 		if topic == "" {
-			topics = s.host.Consumed()[name]
+			topics = s.o.Offsets.Consumed()[name]
 		}
 		var qs []*topology.Queue
 		for _, t := range topics {
@@ -112,8 +112,8 @@ func (s *Service) consumeStats(c *remoting.Conn, group string, _ core.Now) {
 // brokerConsumeStats responds with the progress of all groups on a broker.
 func (s *Service) brokerConsumeStats(c *remoting.Conn, group string, _ core.Now) {
 	a, ordered, addr := c.Ask(), c.Cmd.Bool("isOrder"), remoting.AddrOf(c.Local).String()
-	s.host.Current(func(error) {
-		consumed := s.host.Consumed()
+	s.o.Offsets.Sync(func(error) {
+		consumed := s.o.Offsets.Consumed()
 		names := slices.Sorted(maps.Keys(consumed))
 		body := []byte(`{"consumeStatsList":[`)
 		var diff, inflight int64
@@ -155,12 +155,12 @@ func (s *Service) brokerConsumeStats(c *remoting.Conn, group string, _ core.Now)
 // consumedByWho responds with the groups that consume a topic, or have consumed it.
 func (s *Service) consumedByWho(c *remoting.Conn, _ string, _ core.Now) {
 	if !c.Again {
-		c.ServeAfter(s.host.Current)
+		c.ServeAfter(s.o.Offsets.Sync)
 		return
 	}
 	topic := c.Cmd.Str("topic")
-	groups := s.host.Groups(topic)
-	for group, topics := range s.host.Consumed() {
+	groups := s.o.Members.Groups(topic)
+	for group, topics := range s.o.Offsets.Consumed() {
 		if slices.Contains(topics, topic) && group[0] >= ' ' {
 			groups = append(groups, group)
 		}
@@ -172,12 +172,12 @@ func (s *Service) consumedByWho(c *remoting.Conn, _ string, _ core.Now) {
 // topicsByConsumer responds with the topics that a group has consumed.
 func (s *Service) topicsByConsumer(c *remoting.Conn, _ string, _ core.Now) {
 	if !c.Again {
-		c.ServeAfter(s.host.Current)
+		c.ServeAfter(s.o.Offsets.Sync)
 		return
 	}
 	group := c.Cmd.Str("group")
-	topics := slices.Clone(s.host.Consumed()[group])
-	for _, m := range s.host.Members(group) {
+	topics := slices.Clone(s.o.Offsets.Consumed()[group])
+	for _, m := range s.o.Members.Members(group) {
 		for _, sub := range m.Subs {
 			topics = append(topics, sub.Topic)
 		}
@@ -192,7 +192,7 @@ func (s *Service) timeSpans(c *remoting.Conn, broker string, _ core.Now) {
 	if qs == nil {
 		return
 	}
-	s.host.Current(func(error) {
+	s.o.Offsets.Sync(func(error) {
 		s.survey(qs, 0, false, func(es []ends) {
 			s.progress(group, qs, func(ps []place) {
 				c.Locked(func(now core.Now) {

@@ -99,7 +99,7 @@ func (s *Service) ReadingsOf(ctx context.Context, brokers []nameserver.Speaker) 
 	add := func(name, labels string, v float64) {
 		all = append(all, monitor.Reading{Name: "rocketmq_" + name, Labels: labels, Value: v})
 	}
-	consumed := s.host.Consumed()
+	consumed := s.o.Offsets.Consumed()
 	for _, b := range brokers {
 		if b.Self {
 			s.readRuntime(ctx, &b, add)
@@ -218,8 +218,8 @@ func (s *Service) askConsumers(ctx context.Context) []said {
 			close(done)
 		}
 	}
-	for _, group := range s.host.Groups("") {
-		s.host.Tell(group, func(client string, c *remoting.Conn) {
+	for _, group := range s.o.Members.Groups("") {
+		s.o.Members.EachConsumer(group, func(client string, c *remoting.Conn) {
 			mu.Lock()
 			defer mu.Unlock()
 			if asked == consumersMax {

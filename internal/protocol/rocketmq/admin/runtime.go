@@ -44,7 +44,7 @@ func (s *Service) runtimeInfo(c *remoting.Conn, group string, now core.Now) {
 
 // runtime gives what is known without asking the group's queues.
 func (s *Service) runtime(group string) map[string]string {
-	conns, groups := s.host.Counts()
+	conns, groups := s.o.Members.Counts()
 	table := s.figures.Table(group)
 	maps.Copy(table, idle)
 	for name, v := range map[string]any{"brokerVersion": wire.ProtocolVersion, "brokerVersionDesc": "V5_3_3",
@@ -113,7 +113,7 @@ func (s *Service) logInfo(table map[string]string, es []ends) {
 			first = e.first
 		}
 		if e.queue.Topic == topology.ScheduleTopic && e.end > 0 {
-			at, _ := s.host.Committed(topology.ScheduleReader, e.queue)
+			at, _ := s.o.Offsets.Committed(topology.ScheduleReader, e.queue)
 			table[fmt.Sprint("scheduleMessageOffset_", e.queue.ID+1)] = fmt.Sprintf("%d,%d", at, e.end)
 		}
 	}

@@ -7,90 +7,34 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
+	"trine/internal/protocol/rocketmq/availability"
+	"trine/internal/protocol/rocketmq/env"
+	"trine/internal/protocol/rocketmq/groupconfig"
+	"trine/internal/protocol/rocketmq/lite"
+	"trine/internal/protocol/rocketmq/membership"
+	"trine/internal/protocol/rocketmq/nameserver"
+	"trine/internal/protocol/rocketmq/offsets"
+	"trine/internal/protocol/rocketmq/pop"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/request"
 	"trine/internal/protocol/rocketmq/stats"
+	"trine/internal/protocol/rocketmq/store"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 )
 
-// Host is the broker.
-type Host interface {
-	// Committed gives where a group stands; exact, after all that was acknowledged before,
-	// only once Current has called back.
-	Committed(group string, q *topology.Queue) (core.Offset, bool)
-	Current(do func(err error))
-	// Resolve is like Committed, but moves an offset back if its queue has been truncated.
-	Resolve(group string, q *topology.Queue, done func(at core.Offset, known bool, err error))
-	// Consumed gives each group that has consumed, with its topics in order.
-	Consumed() map[string][]string
-	// Seek commits a group's offsets, and moves its pop consumers there.
-	// After a reset, the group's commits are ignored until it pulls.
-	Seek(group string, at []Place, reset bool, done func(err error))
-	Forget(group string, done func(err error))
-	// Left takes away where all groups stand in a topic at a broker that has it no longer.
-	Left(topic, broker string, done func(err error))
-	// Groups gives those that consume a topic at present, or anything with "".
-	Groups(topic string) []string
-	// Members gives a group's consumers in the whole cluster, in order of their ids.
-	Members(group string) []Member
-	// Tell calls say with each connection of a group's members here, locked, and whose it is.
-	Tell(group string, say func(client string, c *remoting.Conn))
-	// LastNode returns the highest ID of the nodes that a member is connected to, or 0.
-	LastNode(group, client string) core.NodeID
-	// Counts gives how many clients and groups of consumers there are.
-	Counts() (clients, groups int)
-	// Ordered says whether the NameServers call for a topic's messages in one order.
-	Ordered(topic string) bool
-	// Producers gives the producers that are connected here, by their group.
-	Producers() map[string][]Producer
-	// Stored makes a record a message at its place, with scratch for its properties.
-	Stored(b *record.Header, r *core.Record, scratch []byte, q *topology.Queue, at core.Offset,
-		store wire.Host) (wire.Message, []byte)
-	// Locate finds where something is in a stream; where only slaves are left, one tells its ends.
-	Locate(st *core.Stream, find core.Find, done func(core.Found, error))
-	Orphaned(st *core.Stream) bool
-	// After calls do when d has passed, with no connection locked.
-	After(d core.Time, do func(now core.Now))
-}
-
-// Producer is what a connected producer says of itself.
-type Producer struct {
-	Client   string `json:"clientId"`
-	Addr     string `json:"remoteIP"`
-	Language string `json:"language"`
-	Version  int    `json:"version"`
-	Stamp    int64  `json:"lastUpdateTimestamp"`
-}
-
-// Member is a consumer as it says of itself.
-type Member struct {
-	Client            string
-	Addr              string
-	Language          string
-	Version           int
-	Type, Model, From string
-	Subs              []Subscription
-}
-
-// Subscription is what a consumer wants of a topic. It is stored in the cluster metadata as JSON.
-type Subscription struct {
-	Topic      string   `json:"topic"`
-	Expression string   `json:"expr"`
-	Kind       string   `json:"kind,omitempty"`
-	Version    int64    `json:"version"`
-	Tags       []string `json:"tags,omitempty"`
-}
-
-// Place is an offset in a queue.
-type Place struct {
-	Queue *topology.Queue
-	At    core.Offset
-}
-
-// Options are what brokers say of themselves.
+// Options are the components that a Service uses, and what it reports about its brokers.
 type Options struct {
+	Available  *availability.Tracker
+	Store      *store.Store
+	Groups     *groupconfig.Store
+	Offsets    *offsets.Store
+	Members    *membership.Registry
+	Pop        *pop.Service
+	Lite       *lite.Service
+	NameServer *nameserver.Server
+
 	Cluster   string
 	NoAuto    bool                       // topics do not create themselves
 	Disk      func() (total, free int64) // nil: not told
@@ -101,9 +45,8 @@ type Options struct {
 type Service struct {
 	core    front.Core
 	view    *topology.View
-	groups  *Groups
 	figures *stats.Figures
-	host    Host
+	node    *env.Node
 	o       Options
 	timers  timers
 	silent  silent
@@ -111,9 +54,9 @@ type Service struct {
 	members consumers
 }
 
-// New makes a Service.
-func New(c front.Core, view *topology.View, groups *Groups, f *stats.Figures, host Host, o Options) *Service {
-	return &Service{core: c, view: view, groups: groups, figures: f, host: host, o: o}
+// New returns the service of a node.
+func New(node *env.Node, o Options) *Service {
+	return &Service{node: node, core: node.Core, view: node.View, figures: node.Figures, o: o}
 }
 
 // Handler serves the present request of a connection that came by the port of a group.
@@ -191,7 +134,7 @@ func (s *Service) cleaned(c *remoting.Conn, _ string, _ core.Now) { c.OK() }
 
 // allProducers responds with all producers on this node. As in Java, each address begins with a slash.
 func (s *Service) allProducers(c *remoting.Conn, _ string, _ core.Now) {
-	all := s.host.Producers()
+	all := s.o.Members.Producers()
 	for _, ps := range all {
 		for i := range ps {
 			ps[i].Addr = "/" + ps[i].Addr
@@ -220,7 +163,7 @@ func (s *Service) read(log front.Log, q *topology.Queue, from core.Offset, most 
 		return
 	}
 	r := core.Read{Parts: []core.ReadPart{{Stream: st.ID, From: from, BytesMax: readBytes}},
-		BytesMax: readBytes, Stable: true, Copy: s.host.Orphaned(st)}
+		BytesMax: readBytes, Stable: true, Copy: s.o.Available.SlavesOnly(st)}
 	log.Read(r, func(as []core.ReadAnswer) {
 		f := found{start: as[0].Start, end: as[0].Committed, remote: as[0].Remote, err: as[0].Err}
 		for _, b := range as[0].Batches {
@@ -230,7 +173,7 @@ func (s *Service) read(log front.Log, q *topology.Queue, from core.Offset, most 
 			}
 			err = record.Each(b, record.UnpackedMax, func(at core.Offset, r *core.Record) bool {
 				if at >= from && len(f.messages) < most {
-					m, _ := s.host.Stored(&h, r, nil, q, at, store)
+					m, _ := s.o.Store.Stored(&h, r, nil, q, at, store)
 					m.Body, m.Props = slices.Clone(m.Body), slices.Clone(m.Props) // unpacked memory is used again
 					f.messages = append(f.messages, m)
 				}

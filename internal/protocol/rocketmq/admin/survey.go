@@ -10,6 +10,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/protocol/rocketmq/interop"
+	"trine/internal/protocol/rocketmq/offsets"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/service/monitor"
 )
@@ -28,25 +29,23 @@ func (s Survey) Clients(context.Context) ([]monitor.Client, error) { return nil,
 
 // Groups gives those of the cluster.
 func (s Survey) Groups(ctx context.Context) ([]monitor.Group, error) {
-	_ = front.AwaitDone(ctx, s.host.Current) // else what this node knew last
+	_ = front.AwaitDone(ctx, s.o.Offsets.Sync) // else what this node knew last
 	return s.KnownGroups(), nil
 }
 
 // KnownGroups returns the groups as this node knows them now. It implements survey.Local.
 func (s Survey) KnownGroups() []monitor.Group {
-	consumed := s.host.Consumed()
+	consumed := s.o.Offsets.Consumed()
 	names := map[string]bool{}
 	for name := range consumed {
 		names[name] = true
 	}
-	for _, name := range s.host.Groups("") {
+	for _, name := range s.o.Members.Groups("") {
 		names[name] = true
 	}
-	s.groups.mu.RLock()
-	for name := range s.groups.at {
+	for _, name := range s.o.Groups.Names() {
 		names[name] = true
 	}
-	s.groups.mu.RUnlock()
 	var all []monitor.Group
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		if name == "" || name[0] < ' ' { // the broker's own
@@ -59,7 +58,7 @@ func (s Survey) KnownGroups() []monitor.Group {
 
 func (s Survey) one(name string, topics []string) monitor.Group {
 	g := monitor.Group{Protocol: interop.Name, Name: name, State: "empty", Topics: []string{}}
-	for _, m := range s.host.Members(name) {
+	for _, m := range s.o.Members.Members(name) {
 		g.State = "online"
 		g.Members = append(g.Members, monitor.Member{ID: m.Client, Client: m.Client, Host: m.Addr})
 		for _, sub := range m.Subs {
@@ -71,7 +70,7 @@ func (s Survey) one(name string, topics []string) monitor.Group {
 	for _, topic := range slices.Compact(topics) {
 		for _, p := range s.Places(topic) {
 			if q := s.queue(&p); q != nil {
-				if at, known := s.host.Committed(name, q); known {
+				if at, known := s.o.Offsets.Committed(name, q); known {
 					p.Offset = &at
 				}
 			}
@@ -88,7 +87,7 @@ func (s Survey) ResolveOffset(ctx context.Context, group string, p *monitor.Prog
 		return *p.Offset, nil
 	}
 	return front.Await(ctx, func(done func(core.Offset, error)) {
-		s.host.Resolve(group, q, func(at core.Offset, _ bool, err error) { done(at, err) })
+		s.o.Offsets.Resolve(group, q, func(at core.Offset, _ bool, err error) { done(at, err) })
 	})
 }
 
@@ -133,17 +132,17 @@ func (s Survey) SetOffsets(ctx context.Context, name string, at []monitor.Progre
 	if !topology.NamesGroup([]byte(name)) {
 		return &core.Error{Op: "set offsets for group", Name: name, Kind: core.Invalid, Detail: "not a valid group name"}
 	}
-	var ps []Place
+	var ps []offsets.Place
 	told := map[string][]ends{}
 	for i := range at {
 		q := s.queue(&at[i])
 		if q == nil {
 			return &core.Error{Op: "set offsets for group", Name: fmt.Sprint(at[i].Topic, "/", at[i].Partition), Kind: core.NotExist}
 		}
-		ps = append(ps, Place{q, *at[i].Offset})
+		ps = append(ps, offsets.Place{Queue: q, At: *at[i].Offset})
 		told[q.Topic] = append(told[q.Topic], ends{queue: q, at: *at[i].Offset})
 	}
-	if err := front.AwaitDone(ctx, func(done func(error)) { s.host.Seek(name, ps, true, done) }); err != nil {
+	if err := front.AwaitDone(ctx, func(done func(error)) { s.seek(name, ps, true, done) }); err != nil {
 		return err
 	}
 	for topic, es := range told {
@@ -160,13 +159,13 @@ func (s Survey) DeleteGroup(ctx context.Context, name string) error {
 	if !topology.NamesGroup([]byte(name)) {
 		return fail(core.Invalid, "not a valid group name")
 	}
-	if n := len(s.host.Members(name)); n > 0 {
+	if n := len(s.o.Members.Members(name)); n > 0 {
 		return fail(core.Conflict, fmt.Sprintf("the group has active members (%d); stop them first", n))
 	}
-	if err := front.AwaitDone(ctx, s.host.Current); err != nil {
+	if err := front.AwaitDone(ctx, s.o.Offsets.Sync); err != nil {
 		return err
 	}
-	if err := front.AwaitDone(ctx, func(done func(error)) { s.host.Forget(name, done) }); err != nil {
+	if err := front.AwaitDone(ctx, func(done func(error)) { s.forget(name, done) }); err != nil {
 		return err
 	}
 	return front.AwaitDone(ctx, func(done func(error)) { s.removeGroup(name, done) })

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
@@ -73,7 +74,7 @@ func (t *settings) validate() (code int, why string) {
 	if why != "" {
 		return wire.InvalidParameter, why
 	}
-	if err := checkAttributes(topicAttributes, t.Attributes); err != nil {
+	if err := topology.CheckAttributes(topology.TopicAttributes, t.Attributes); err != nil {
 		return wire.SystemError, err.Error()
 	}
 	return wire.Success, ""
@@ -96,7 +97,7 @@ func (s *Service) create(c *remoting.Conn, a remoting.Ask, group string, ts []se
 		t := ts[0]
 		ts = ts[1:]
 		wishes := []topology.Wish{{Group: group, Read: t.Read, Write: t.Write, Perm: t.Perm}}
-		s.putTopic(&topology.Change{Topic: t.Name, Alter: t.alter, Wishes: wishes},
+		s.PutTopics([]*topology.Change{{Topic: t.Name, Alter: t.alter, Wishes: wishes}},
 			audited(a.Effects(), next, s.topicRecord(t.Name, wishes, t.Attributes)))
 	}
 	if len(ts) == 0 {
@@ -106,20 +107,14 @@ func (s *Service) create(c *remoting.Conn, a remoting.Ask, group string, ts []se
 	next(nil)
 }
 
-// putTopic applies a change, and then the topic's retention to its existing queues.
-func (s *Service) putTopic(change *topology.Change, done func(error)) {
-	s.view.Ensure(change, func(err error) {
-		if err != nil {
-			done(err)
-			return
-		}
-		s.view.RetainTopic(change.Topic, done)
-	})
+// PutTopics applies changes of different topics in one transaction, and then their retention to their existing queues.
+func (s *Service) PutTopics(changes []*topology.Change, done func(error)) {
+	s.view.EnsureAll(changes, onSuccess(func() { s.view.RetainTopics(changes, done) }, done))
 }
 
 func (t *settings) alter(d *topology.TopicDoc) {
 	d.Order, d.SysFlag, d.FilterType = t.Order, t.SysFlag, t.Filter
-	d.Attributes = alterAttributes(d.Attributes, t.Attributes)
+	d.Attributes = topology.AlterAttributes(d.Attributes, t.Attributes)
 }
 
 // deleteTopic removes a topic from one broker. The tools send the request to each broker of the cluster.
@@ -128,21 +123,22 @@ func (s *Service) deleteTopic(c *remoting.Conn, group string, _ core.Now) {
 	if s.view.Topic([]byte(name)) == nil && c.AfterSync() {
 		return
 	}
-	s.removeTopic(name, brokerName(c, group), func(err error) { c.Finish(a, err) })
+	s.RemoveTopic(name, []string{brokerName(c, group)}, func(err error) { c.Finish(a, err) })
 }
 
-func (s *Service) removeTopic(name, broker string, done func(error)) {
-	s.view.RemovePart(name, broker, func(err error) {
-		if err != nil {
-			done(err)
-			return
-		}
-		s.host.Left(name, broker, done) // a new topic with this name is read from its beginning
-	})
+// RemoveTopic deletes a topic's queues at some brokers in one transaction. It then deletes the offsets in them, so that a
+// new topic with the name is read from its beginning.
+func (s *Service) RemoveTopic(name string, brokers []string, done func(error)) {
+	next := done
+	for _, broker := range brokers {
+		then := next
+		next = onSuccess(func() { s.o.Offsets.DeleteTopic(name, broker, then) }, done)
+	}
+	front.UpdateOnLoop(s.core.Cluster(), func(tx *front.Tx) error { return s.view.PlanRemoval(tx, name, brokers) }, next)
 }
 
 func (s *Service) configOf(t *topology.Topic, p *topology.Part) route.Topic {
-	b := route.Topic{Attributes: t.Doc.Attributes, Order: t.Doc.Order || s.host.Ordered(t.Name), Perm: p.Perm,
+	b := route.Topic{Attributes: t.Doc.Attributes, Order: t.Doc.Order || s.o.NameServer.Ordered(t.Name), Perm: p.Perm,
 		Read: p.Read, Filter: cmp.Or(t.Doc.FilterType, "SINGLE_TAG"), Name: t.Name, SysFlag: t.Doc.SysFlag, Write: p.Write}
 	if b.Attributes == nil {
 		b.Attributes = map[string]string{}

@@ -33,7 +33,7 @@ func (s *Service) countUnread(ctx context.Context, queues []*topology.Queue) (al
 	if len(queues) == 0 {
 		return nil, nil
 	}
-	if err := front.AwaitDone(ctx, s.host.Current); err != nil {
+	if err := front.AwaitDone(ctx, s.o.Offsets.Sync); err != nil {
 		return nil, err
 	}
 	bounds, err := front.Await(ctx, func(done func([]ends, error)) {
@@ -43,7 +43,7 @@ func (s *Service) countUnread(ctx context.Context, queues []*topology.Queue) (al
 		return nil, err
 	}
 	groups := map[string][]string{} // by topic
-	for group, topics := range s.host.Consumed() {
+	for group, topics := range s.o.Offsets.Consumed() {
 		for _, topic := range topics {
 			if topology.NamesGroup([]byte(group)) {
 				groups[topic] = append(groups[topic], group)
@@ -56,7 +56,7 @@ func (s *Service) countUnread(ctx context.Context, queues []*topology.Queue) (al
 		}
 		var positions []core.Offset
 		for _, group := range groups[b.queue.Topic] {
-			offset, _ := s.host.Committed(group, b.queue)
+			offset, _ := s.o.Offsets.Committed(group, b.queue)
 			positions = append(positions, min(max(offset, b.start), b.end))
 		}
 		if len(positions) == 0 {
@@ -68,19 +68,19 @@ func (s *Service) countUnread(ctx context.Context, queues []*topology.Queue) (al
 	return all, nil
 }
 
-// ReadQueuesNeeded returns the number of read queues, at least the given one, with which consumers still get all unread
-// messages of a topic at one broker.
-func (s *Service) ReadQueuesNeeded(ctx context.Context, p *topology.Part, least int) (int, error) {
-	if least < 1 || least >= p.Read {
-		return least, nil
+// UnreadBeyond counts the unread messages that lowering the read queues of a topic at one broker would make unreachable.
+// It also returns the number of read queues, at least the given one, with which consumers still get all of them.
+func (s *Service) UnreadBeyond(ctx context.Context, p *topology.Part, readQueues int) (messages int64, needed int, _ error) {
+	if needed = readQueues; readQueues < 1 || readQueues >= p.Read {
+		return 0, needed, nil
 	}
-	removed, err := s.countUnread(ctx, p.Queues[least:p.Read])
+	removed, err := s.countUnread(ctx, p.Queues[readQueues:p.Read])
 	for _, u := range removed {
-		if u.bySome > 0 {
-			least = u.queue.ID + 1
+		if messages += u.bySome; u.bySome > 0 {
+			needed = u.queue.ID + 1
 		}
 	}
-	return least, err
+	return messages, needed, err
 }
 
 // Inspect implements monitor.Inspector. It reports the messages that no consumer receives without an operator's help.

@@ -6,9 +6,9 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/acl"
-	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/availability"
 	"trine/internal/protocol/rocketmq/env"
+	"trine/internal/protocol/rocketmq/groupconfig"
 	"trine/internal/protocol/rocketmq/nameserver"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -22,7 +22,7 @@ type Gateway struct {
 	Node      *env.Node
 	Available *availability.Tracker
 	Routes    *nameserver.Groups
-	Groups    *admin.Groups
+	Groups    *groupconfig.Store
 	ACL       *acl.Server
 	// HasOffsets reports whether a consumer group has committed an offset.
 	HasOffsets func(group string) bool

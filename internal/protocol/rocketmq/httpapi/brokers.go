@@ -2,16 +2,19 @@ package httpapi
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/reconcile"
 	"trine/internal/protocol/rocketmq/topology"
-	"trine/internal/service/auth"
-	"trine/internal/service/httpjson"
+	"trine/internal/service/impact"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
+	"trine/internal/util/english"
 )
 
 // Broker describes a broker name, which is a master and its slaves.
@@ -19,14 +22,14 @@ type Broker struct {
 	Name     string            `json:"name"`
 	Mode     topology.Mode     `json:"mode"`
 	Replicas int               `json:"replicas"`
-	Flush    bool              `json:"flush"`    // messages are on disk before they are acknowledged
-	Promote  bool              `json:"promote"`  // a synchronous slave takes over from a failed master
-	Failover bool              `json:"failover"` // another node takes over, by promotion or by election
+	Flush    bool              `json:"flush" doc:"whether messages are on disk before they are acknowledged"`
+	Promote  bool              `json:"promote" doc:"whether a synchronous slave takes over from a failed master"`
+	Failover bool              `json:"failover" doc:"whether another node takes over, by promotion or by election"`
 	MinZones int               `json:"min_zones"`
-	Nodes    []core.NodeID     `json:"nodes"`    // where new queues are placed, the master first; empty: any node
-	Writable bool              `json:"writable"` // new topics get queues here, and not all existing queues are down
+	Nodes    []core.NodeID     `json:"nodes" doc:"where new queues are placed, the master first; empty means any node"`
+	Writable bool              `json:"writable" doc:"whether new topics get queues here, and not all existing queues are down"`
 	Settings []monitor.Setting `json:"settings"`
-	Warnings []string          `json:"warnings,omitempty"` // why queues are unavailable, or not replicated as stated
+	Warnings []string          `json:"warnings,omitempty" doc:"why queues are unavailable, or not replicated as stated"`
 }
 
 // BrokerList is the response that lists all brokers.
@@ -37,12 +40,12 @@ type BrokerList struct {
 // BrokerChange is the request to change a broker. An omitted field keeps its value, except that a new mode restores
 // that mode's default number of replicas.
 type BrokerChange struct {
-	Mode     topology.Mode      `json:"mode,omitempty"`
-	Replicas *int               `json:"replicas,omitempty"`
-	Flush    *bool              `json:"flush,omitempty"`
-	Promote  *bool              `json:"promote,omitempty"`
-	MinZones *int               `json:"min_zones,omitempty"`
-	Settings map[string]*string `json:"settings,omitempty"` // null sets the default
+	Mode     topology.Mode      `json:"mode,omitempty" enum:"single,async,sync,strict,dledger" doc:"a new mode has its default number of replicas"`
+	Replicas *int               `json:"replicas,omitempty" minimum:"1" maximum:"7" doc:"the replication factor, including the master"`
+	Flush    *bool              `json:"flush,omitempty" doc:"whether messages are on disk before they are acknowledged"`
+	Promote  *bool              `json:"promote,omitempty" doc:"whether a synchronous slave takes over from a failed master"`
+	MinZones *int               `json:"min_zones,omitempty" minimum:"1" doc:"the number of zones that must have a message before it is acknowledged"`
+	Settings map[string]*string `json:"settings,omitempty" doc:"settings by RocketMQ's names; null sets the default"`
 }
 
 var brokerSettingDescriptions = map[string]string{
@@ -56,22 +59,14 @@ var brokerSettingDescriptions = map[string]string{
 	topology.SettingRejectTransactions: "Whether transactional messages are rejected.",
 }
 
-// authorizeCluster checks the caller's permission for the cluster, and brings this node's metadata up to date.
-func (s *server) authorizeCluster(r *httpjson.Request, op auth.Op) error {
-	if err := r.Allow(auth.Need{Resource: auth.Resource{Type: auth.Cluster, Name: s.admin.ClusterName()}, Op: op}); err != nil {
-		return err
-	}
-	return s.sync(r)
-}
-
 // brokers returns all brokers except the one that represents topics shared by other protocols.
-func (s *server) brokers() []*topology.Group {
-	return slices.DeleteFunc(s.admin.View().Groups(), func(g *topology.Group) bool { return g.Name == topology.SharedGroup })
+func (o *Operations) brokers() []*topology.Group {
+	return slices.DeleteFunc(o.Admin.View().Groups(), func(g *topology.Group) bool { return g.Name == topology.SharedGroup })
 }
 
-func (s *server) findBroker(name string) (*topology.Group, error) {
+func (o *Operations) findBroker(name string) (*topology.Group, error) {
 	var names []string
-	for _, g := range s.brokers() {
+	for _, g := range o.brokers() {
 		if g.Name == name {
 			return g, nil
 		}
@@ -81,35 +76,33 @@ func (s *server) findBroker(name string) (*topology.Group, error) {
 		Detail: fmt.Sprintf("not found (the brokers are: %s)", strings.Join(names, ", "))}
 }
 
-func (s *server) listBrokers(r *httpjson.Request) (any, error) {
-	if err := s.authorizeCluster(r, auth.Describe); err != nil {
-		return nil, err
-	}
+// ListBrokers describes all brokers.
+func (o *Operations) ListBrokers() BrokerList {
 	list, defaults := BrokerList{Items: []Broker{}}, topology.DefaultSettings(0).Values()
-	writable := s.admin.View().Everywhere(0, 0, 0)
-	for _, g := range s.brokers() {
+	writable := o.Admin.View().Everywhere(0, 0, 0)
+	for _, g := range o.brokers() {
 		policy := g.Policy()
 		b := Broker{Name: g.Name, Mode: g.Mode, Replicas: policy.Copies, Flush: policy.Flush == core.FlushEach,
 			Promote: g.Promote, Failover: g.Elects(), MinZones: max(1, g.MinZones),
-			Nodes:    append([]core.NodeID{}, g.Places(s.cluster.Nodes())...),
+			Nodes:    append([]core.NodeID{}, g.Places(o.Core.Cluster().Nodes())...),
 			Writable: slices.ContainsFunc(writable, func(w topology.Wish) bool { return w.Group == g.Name })}
 		witnessVotes := policy.Raft() && b.Replicas == 3 && len(b.Nodes) == 2 &&
-			slices.ContainsFunc(s.cluster.Nodes(), func(n core.NodeInfo) bool { return n.Witness && n.Alive })
+			slices.ContainsFunc(o.Core.Cluster().Nodes(), func(n core.NodeInfo) bool { return n.Witness && n.Alive })
 		if n := len(b.Nodes); n > 0 && n < b.Replicas && !witnessVotes {
 			b.Warnings = append(b.Warnings, fmt.Sprintf("only %d of %d replicas can be placed on the available nodes", n, b.Replicas))
 			b.Failover = b.Failover && n > 1 && (!policy.Raft() || n > 2)
 		}
-		if topics, all := s.admin.View().UnavailableTopics(g); len(topics) > 0 {
+		if topics, all := o.Admin.View().UnavailableTopics(g); len(topics) > 0 {
 			b.Writable = b.Writable && !all
 			b.Warnings = append(b.Warnings, "these topics have queues that cannot accept writes: "+abbreviate(topics)+"; see trine status")
 		}
-		converting, unconverted := s.admin.View().TopicsInOtherMode(g)
+		converting, unconverted := o.Admin.View().TopicsInOtherMode(g)
 		if len(converting) > 0 {
 			b.Warnings = append(b.Warnings, "these topics are still being converted to its mode: "+abbreviate(converting))
 		}
 		if len(unconverted) > 0 {
 			warning := "these topics do not use its mode: " + abbreviate(unconverted)
-			if s.admin.View().ConversionRemovesReplicas(g) {
+			if o.Admin.View().ConversionRemovesReplicas(g) {
 				warning += "; converting them to it would remove replicas"
 			} else {
 				warning += fmt.Sprintf("; to convert them, run trine broker alter %s --mode %s", g.Name, g.Mode)
@@ -123,7 +116,7 @@ func (s *server) listBrokers(r *httpjson.Request) (any, error) {
 		}
 		list.Items = append(list.Items, b)
 	}
-	return list, nil
+	return list
 }
 
 // abbreviate lists the first few names.
@@ -135,31 +128,58 @@ func abbreviate(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
-func (s *server) alterBroker(r *httpjson.Request) (any, error) {
-	if err := s.authorizeCluster(r, auth.Alter); err != nil {
-		return nil, err
-	}
-	g, err := s.findBroker(r.URL.Query().Get("name"))
+// AlterBroker plans the change of a broker's replication, and then that of its settings.
+func (o *Operations) AlterBroker(ctx context.Context, name string, request BrokerChange) (*op, error) {
+	g, err := o.findBroker(name)
 	if err != nil {
 		return nil, err
 	}
-	var ask BrokerChange
-	if err := httpjson.Decode(r.Body, &ask); err != nil {
-		return nil, err
+	if nodes, _ := reconcile.StorageNodes(o.Core.Cluster().Nodes()); request.Replicas != nil && *request.Replicas > nodes {
+		return nil, invalid("replication factor %d exceeds the number of nodes (%d)", *request.Replicas, nodes)
 	}
-	nodes := slices.DeleteFunc(slices.Clone(s.cluster.Nodes()), func(n core.NodeInfo) bool { return n.Witness })
-	if ask.Replicas != nil && *ask.Replicas > len(nodes) {
-		return nil, invalid("replication factor %d exceeds the number of nodes (%d)", *ask.Replicas, len(nodes))
-	}
-	lines, err := ask.configLines(g)
+	replication, settings, err := request.configLines(g)
 	if err != nil {
 		return nil, err
 	}
-	return nil, s.admin.ConfigureBroker(r.Context(), g.Name, lines)
+	alteration := new(op)
+	for i, lines := range [][]string{replication, settings} {
+		if len(lines) == 0 {
+			continue
+		}
+		after, puts, err := o.Admin.PreviewBroker(name, lines)
+		if err != nil {
+			return nil, err
+		}
+		item := newItem(operation.Update, "broker", name)
+		item.Puts = puts
+		item.SetAll(brokerFields(g), brokerFields(after))
+		if i == 0 {
+			item.Text = fmt.Sprintf("Change the replication of %s, and convert %s", item.Object(), english.Count(len(puts), "queue"))
+			item.Puts = append(puts, core.Change{Define: &core.Definition{Policy: after.Policy()}}) // stands for its future queues
+		}
+		var changes []operation.Change
+		if len(item.Fields) > 0 || i == 0 && len(puts) > 0 {
+			impact.Assess(ctx, o.Core, item)
+			changes = append(changes, item.Change)
+		}
+		alteration.Add(func(ctx context.Context) error { return o.Admin.ConfigureBroker(ctx, name, lines) }, changes...)
+	}
+	return alteration, nil
 }
 
-// configLines translates the request to the keys of mqadmin updateBrokerConfig.
-func (ask *BrokerChange) configLines(g *topology.Group) (lines []string, err error) {
+// brokerFields returns what a plan shows of a broker.
+func brokerFields(g *topology.Group) map[string]string {
+	fields, policy := g.Settings.Values(), g.Policy()
+	if fields["mode"] = string(g.Mode); g.HasDefaultMode {
+		fields["mode"] += " (the cluster's default)"
+	}
+	fields["replicas"], fields["min_zones"] = fmt.Sprint(policy.Copies), fmt.Sprint(max(1, g.MinZones))
+	fields["flush"], fields["promote"] = fmt.Sprint(policy.Flush == core.FlushEach), fmt.Sprint(g.Promote)
+	return fields
+}
+
+// configLines translates the request to the keys of mqadmin updateBrokerConfig: those for the replication, and the others.
+func (ask *BrokerChange) configLines(g *topology.Group) (lines, settings []string, err error) {
 	add := func(key string, value any) { lines = append(lines, fmt.Sprintf("%s=%v", key, value)) }
 	mode := cmp.Or(ask.Mode, g.Mode)
 	if ask.Mode != "" { // even if it is unchanged, to convert queues that have another mode
@@ -169,9 +189,6 @@ func (ask *BrokerChange) configLines(g *topology.Group) (lines []string, err err
 		add("totalReplicas", g.Copies)
 	}
 	if ask.Replicas != nil {
-		if *ask.Replicas < 1 {
-			return nil, invalid("replicas must be at least 1, got %d", *ask.Replicas)
-		}
 		add("totalReplicas", *ask.Replicas)
 	}
 	switch {
@@ -179,7 +196,7 @@ func (ask *BrokerChange) configLines(g *topology.Group) (lines []string, err err
 	case *ask.Flush:
 		add("flushDiskType", "SYNC_FLUSH")
 	case mode == topology.ModeDLedger:
-		return nil, invalid("mode dledger always flushes messages before it acknowledges them")
+		return nil, nil, invalid("mode dledger always flushes messages before it acknowledges them")
 	default:
 		add("flushDiskType", "ASYNC_FLUSH")
 	}
@@ -191,9 +208,9 @@ func (ask *BrokerChange) configLines(g *topology.Group) (lines []string, err err
 	}
 	for _, name := range slices.Sorted(maps.Keys(ask.Settings)) {
 		if !topology.IsSetting(name) {
-			return nil, unknownSetting(name, topology.SettingNames())
+			return nil, nil, unknownSetting(name, topology.SettingNames())
 		}
-		add(name, *cmp.Or(ask.Settings[name], new(topology.DefaultSettings(0).Values()[name])))
+		settings = append(settings, name+"="+*cmp.Or(ask.Settings[name], new(topology.DefaultSettings(0).Values()[name])))
 	}
-	return lines, nil
+	return lines, settings, nil
 }

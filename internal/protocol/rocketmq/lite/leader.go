@@ -212,7 +212,7 @@ func (s *Service) each(q *topology.Queue, a *core.ReadAnswer, from core.Offset, 
 	var m wire.Message
 	var scratch []byte
 	next, epoch, err := pop.Visible(&coder, a, from, func(b *record.Header, at core.Offset, r *core.Record) bool {
-		m, scratch = s.o.Host.Stored(b, r, scratch[:0], q, at, store)
+		m, scratch = s.o.Store.Stored(b, r, scratch[:0], q, at, store)
 		return do(&m)
 	})
 	if st := q.Stream.Load(); err != nil && st != nil {

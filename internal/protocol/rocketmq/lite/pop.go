@@ -206,7 +206,7 @@ func (p *poll) add(q *topology.Queue, m *wire.Message, as dispatch.Message) (dea
 	}
 	before := len(p.body)
 	p.body, p.delivered = wire.AppendMessage(p.body, m), append(p.delivered, as)
-	p.s.o.Host.Got(p.take.Group, q, 1, len(p.body)-before)
+	p.s.o.Node.CountDelivered(p.take.Group, q, 1, len(p.body)-before)
 	return nil
 }
 
@@ -221,7 +221,7 @@ func (p *poll) deadLetter(q *topology.Queue, m *wire.Message, as dispatch.Messag
 			resume()
 			return
 		}
-		p.s.o.Host.Bury(p.take.Group, q, m, func(err error) {
+		p.s.o.Store.DeadLetter(p.take.Group, q, m, pop.DeadLetterTimeout, func(err error) {
 			if err != nil {
 				resume()
 				return

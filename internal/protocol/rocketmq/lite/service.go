@@ -10,12 +10,13 @@ import (
 	codec "trine/internal/core/wire"
 	"trine/internal/front"
 	"trine/internal/front/statemachine/host"
-	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/protocol/rocketmq/env"
+	"trine/internal/protocol/rocketmq/groupconfig"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/lite/dispatch"
-	"trine/internal/protocol/rocketmq/pop"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/request"
+	"trine/internal/protocol/rocketmq/store"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
@@ -26,8 +27,9 @@ import (
 type Options struct {
 	Account  *memory.Account
 	View     *topology.View
-	Groups   *admin.Groups
-	Host     pop.Host
+	Groups   *groupconfig.Store
+	Node     *env.Node
+	Store    *store.Store
 	Orphaned func(*core.Stream) bool // only slaves can be asked about it
 	Bytes    int                     // of an answer's messages, about
 	Log      *slog.Logger

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rocketmq/admin"
+	"trine/internal/protocol/rocketmq/groupconfig"
 	"trine/internal/protocol/rocketmq/lite/dispatch"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
@@ -26,7 +26,7 @@ func (s *Service) subscribe(c *remoting.Conn, _ string) {
 			c.Fail(wire.InvalidParameter, why)
 			return
 		}
-		if q.Names = append(q.Names, name); len(q.Names) > admin.LiteQuotaMax {
+		if q.Names = append(q.Names, name); len(q.Names) > groupconfig.LiteQuotaMax {
 			c.Fail(wire.LiteQuotaExceeded, overQuota)
 			return
 		}

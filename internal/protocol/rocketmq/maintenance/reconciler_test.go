@@ -70,7 +70,7 @@ func TestQueueKeepsALongerRetentionUntilItIsLowered(t *testing.T) {
 					Keep: core.Keep{MsMax: 720 * hour}}, func(*core.Stream, error) {})
 				putTopic(`{` + parts + `}`)
 				expectHours("at first", 720)
-				f.Node.View.RetainTopic("orders", func(error) {})
+				f.Node.View.RetainTopics([]*topology.Change{{Topic: "orders"}}, func(error) {})
 				expectHours("after an unrelated change of the topic", 720)
 				setBroker("100")
 				expectHours("after the broker's retention was raised", 720)

@@ -12,9 +12,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/env"
 	"trine/internal/protocol/rocketmq/filter"
+	"trine/internal/protocol/rocketmq/groupconfig"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -39,7 +39,7 @@ type Registry struct {
 
 	node        *env.Node
 	reach       func() *front.Reach
-	settings    *admin.Groups
+	settings    *groupconfig.Store
 	recordGroup func(name string)
 	recoveries  int // how often a node has recovered; only Tick's goroutine uses it
 
@@ -61,13 +61,13 @@ type Registry struct {
 
 // member is the content of a member document.
 type member struct {
-	Type          string               `json:"type"`
-	Model         string               `json:"model"`
-	From          string               `json:"from"`
-	Subscriptions []admin.Subscription `json:"subs"`
-	Addr          string               `json:"addr"`
-	Language      string               `json:"lang"`
-	Version       int                  `json:"ver"`
+	Type          string         `json:"type"`
+	Model         string         `json:"model"`
+	From          string         `json:"from"`
+	Subscriptions []Subscription `json:"subs"`
+	Addr          string         `json:"addr"`
+	Language      string         `json:"lang"`
+	Version       int            `json:"ver"`
 }
 
 // group is a consumer group with at least one member, or an interrupted one.
@@ -90,7 +90,7 @@ type Filter struct {
 }
 
 // New returns an empty registry. It calls recordGroup for each consumer group in a heartbeat.
-func New(node *env.Node, reach func() *front.Reach, settings *admin.Groups, recordGroup func(name string)) *Registry {
+func New(node *env.Node, reach func() *front.Reach, settings *groupconfig.Store, recordGroup func(name string)) *Registry {
 	r := &Registry{node: node, reach: reach, settings: settings, recordGroup: recordGroup,
 		groups: map[string]*group{}, interrupted: map[string]*group{}, sessions: map[*Session]struct{}{},
 		clients: sessionIndex[struct{}]{}, producers: sessionIndex[producer]{}, consumers: sessionIndex[struct{}]{},
@@ -287,13 +287,13 @@ func (r *Registry) Groups(topic string) (names []string) {
 }
 
 // Members describes a group's members in the order of their IDs. For each, it uses the document of the lowest node.
-func (r *Registry) Members(group string) (all []admin.Member) {
+func (r *Registry) Members(group string) (all []Member) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	members := r.membersOf(group)
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		m := members[id][slices.Min(slices.Collect(maps.Keys(members[id])))]
-		all = append(all, admin.Member{Client: id, Addr: m.Addr, Language: m.Language, Version: m.Version, Type: m.Type,
+		all = append(all, Member{Client: id, Addr: m.Addr, Language: m.Language, Version: m.Version, Type: m.Type,
 			Model: m.Model, From: m.From, Subs: m.Subscriptions})
 	}
 	return all
@@ -310,7 +310,7 @@ func (r *Registry) LastNode(group, client string) (last core.NodeID) {
 }
 
 // subscriptionsOf returns what a member has subscribed to through its other connections, on any node.
-func (r *Registry) subscriptionsOf(group, client string) []admin.Subscription {
+func (r *Registry) subscriptionsOf(group, client string) []Subscription {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	for _, m := range r.membersOf(group)[client] {

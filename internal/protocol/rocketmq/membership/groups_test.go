@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/conn"
 	"trine/internal/protocol/rocketmq/env"
 	"trine/internal/protocol/rocketmq/wire"
@@ -42,7 +41,7 @@ func TestNewestSubscriptionOfAGroupCounts(t *testing.T) {
 		version          int64
 		expression, want string
 	}{{2, "x", "x"}, {1, "y", "x"}, {2, "y", "x"}, {3, "y", "y"}} {
-		r.addMember("g", "a", 1, &member{Subscriptions: []admin.Subscription{{Topic: "t", Expression: step.expression, Version: step.version}}})
+		r.addMember("g", "a", 1, &member{Subscriptions: []Subscription{{Topic: "t", Expression: step.expression, Version: step.version}}})
 		f := r.Filter("g", "t")
 		equal(t, fmt.Sprint(step), []any{f.Err, f.Filter.Matches(wire.AppendProp(nil, "TAGS", step.want)), f.Filter.Matches(nil)},
 			[]any{nil, true, false})

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/conn"
 	"trine/internal/protocol/rocketmq/remoting"
 	"trine/internal/protocol/rocketmq/wire"
@@ -113,16 +112,16 @@ func (r *Registry) ProducerSessions(group string) []*Session {
 }
 
 // Producers describes the producers on this node by their groups.
-func (r *Registry) Producers() map[string][]admin.Producer {
+func (r *Registry) Producers() map[string][]Producer {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	all := map[string][]admin.Producer{}
+	all := map[string][]Producer{}
 	for group, sessions := range r.producers {
 		for s, p := range sessions {
-			all[group] = append(all[group], admin.Producer{Client: p.client, Language: p.language,
+			all[group] = append(all[group], Producer{Client: p.client, Language: p.language,
 				Addr: s.conn.W.Info().Remote.String(), Version: p.version, Stamp: s.heartbeatAt.Load()})
 		}
-		slices.SortFunc(all[group], func(a, b admin.Producer) int { return strings.Compare(a.Addr, b.Addr) })
+		slices.SortFunc(all[group], func(a, b Producer) int { return strings.Compare(a.Addr, b.Addr) })
 	}
 	return all
 }

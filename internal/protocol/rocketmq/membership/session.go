@@ -13,7 +13,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/conn"
 	"trine/internal/protocol/rocketmq/filter"
 	"trine/internal/protocol/rocketmq/remoting"
@@ -116,7 +115,7 @@ func (s *Session) heartbeat(now core.Now) {
 		m := &member{Type: string(g.Type), Model: string(g.Model), From: string(g.From),
 			Addr: c.W.Info().Remote.String(), Language: s.language, Version: c.Cmd.Version}
 		for _, sub := range g.Subs {
-			m.Subscriptions = append(m.Subscriptions, admin.Subscription{Topic: sub.Topic, Expression: sub.Sub,
+			m.Subscriptions = append(m.Subscriptions, Subscription{Topic: sub.Topic, Expression: sub.Sub,
 				Kind: cmp.Or(sub.Kind, filter.Tag), Version: int64(sub.Version), Tags: sub.Tags})
 		}
 		switch previous := s.consumerGroups[g.Group]; {

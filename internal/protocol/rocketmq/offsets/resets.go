@@ -6,7 +6,6 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/position"
-	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/topology"
 )
 
@@ -85,9 +84,15 @@ func (s *Store) CommitPopped(group string, q *topology.Queue, offset core.Offset
 	s.commit([]core.Record{s.withOrder(Record([]byte(group), q, offset), commitOrder{flags: orderPopped, generation: generation})})
 }
 
+// Place is an offset in a queue.
+type Place struct {
+	Queue *topology.Queue
+	At    core.Offset
+}
+
 // Reset begins a new generation of a group's offsets. If pending is set, the group's commits are ignored until it pulls.
 // After done is called, this node's next pull sees the new offsets.
-func (s *Store) Reset(group string, to []admin.Place, pending bool, done func(error)) {
+func (s *Store) Reset(group string, to []Place, pending bool, done func(error)) {
 	s.Sync(func(err error) {
 		var b batch
 		for _, p := range to {

@@ -82,7 +82,7 @@ func (s *Service) assignment(c *remoting.Conn, _ string, _ core.Now) {
 		c.Fail(wire.SystemError, "invalid assignment query in request body")
 		return
 	}
-	t, members := s.view.Topic([]byte(ask.Topic)), s.host.Members(ask.Group)
+	t, members := s.view.Topic([]byte(ask.Topic)), s.o.ClientIDs(ask.Group)
 	if (t == nil || !slices.Contains(members, ask.Client)) && c.AfterSync() {
 		return
 	}

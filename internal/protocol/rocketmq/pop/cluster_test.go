@@ -16,6 +16,7 @@ import (
 	"trine/internal/core/record"
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rocketmq/groupconfig"
 	"trine/internal/protocol/rocketmq/pop/ledger"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/wire"
@@ -72,7 +73,9 @@ func newCluster(t *testing.T, queues int) *cluster {
 }
 
 func (c *cluster) addNode() *Service {
-	s := New(c, c.view, host{c: c}, Options{Bytes: 1 << 20, Log: slog.New(slog.NewTextHandler(&c.logged, nil))})
+	h := host{c}
+	s := New(c, c.view, Options{Node: h, Groups: h, Available: h, Offsets: h, Store: h, ClientIDs: h.Members,
+		Bytes: 1 << 20, Log: slog.New(slog.NewTextHandler(&c.logged, nil))})
 	c.nodes = append(c.nodes, s)
 	c.settle()
 	return s
@@ -338,10 +341,8 @@ func (l eventLog) Find(f core.Find, done func(core.Found, error)) {
 	l.Log.Find(f, func(found core.Found, err error) { l.c.postResult("find", func() { done(found, err) }) })
 }
 
-type host struct {
-	Host
-	c *cluster
-}
+// host stands in for all other components.
+type host struct{ c *cluster }
 
 func (h host) ReadRefusal(group, _ string) string {
 	if group == "disabled" {
@@ -350,25 +351,27 @@ func (h host) ReadRefusal(group, _ string) string {
 	return ""
 }
 
-func (h host) RetryMax(string) int                       { return h.c.retries }
-func (h host) PriorityFactor(string) int                 { return h.c.priorityFactor }
+func (h host) Of(string) *groupconfig.Group {
+	return &groupconfig.Group{RetryMax: h.c.retries, Attributes: map[string]string{"priority.factor": fmt.Sprint(h.c.priorityFactor)}}
+}
+
 func (h host) Readable(_ *topology.Topic, b string) bool { return !strings.Contains(h.c.unreadable, b) }
 func (h host) Members(string) []string                   { return h.c.members }
 func (h host) SlaveServes(*core.Stream) bool             { return h.c.slave }
 
-func (h host) Current(do func(error)) {
+func (h host) Sync(do func(error)) {
 	h.c.note("current", "offsets")
 	h.c.post("offsets", 0, func() { do(nil) })
 }
 
 func (h host) After(d core.Time, do func(core.Now)) { h.c.post("timer", d, func() { do(h.c.Now()) }) }
 
-func (h host) Resume(_ string, q *topology.Queue, done func(core.Offset, bool, error)) {
+func (h host) Resolve(_ string, q *topology.Queue, done func(core.Offset, bool, error)) {
 	at, known := h.c.committed[letter(q.Group, q.ID)]
 	h.c.post("resume", 0, func() { done(at, known, h.c.failure("Resume")) })
 }
 
-func (h host) Locate(q *topology.Queue, kind core.FindKind, done func(core.Offset, error)) {
+func (h host) Boundary(q *topology.Queue, kind core.FindKind, done func(core.Offset, error)) {
 	h.c.Log().Find(core.Find{Stream: q.Stream.Load().ID, Kind: kind}, func(f core.Found, err error) {
 		done(f.Offset, cmp.Or(err, h.c.failure(map[core.FindKind]string{core.FindStart: "FindStart", core.FindEnd: "FindEnd"}[kind])))
 	})
@@ -381,11 +384,11 @@ func (c *cluster) seek(q *topology.Queue, to core.Offset) {
 
 func (h host) Generation(string, *topology.Queue) uint64 { return h.c.generation }
 
-func (h host) Commit(_ string, q *topology.Queue, at core.Offset, _ uint64) {
+func (h host) CommitPopped(_ string, q *topology.Queue, at core.Offset, _ uint64) {
 	h.c.note("commit", fmt.Sprint(letter(q.Group, q.ID), at))
 }
 
-func (h host) Got(_ string, q *topology.Queue, messages, bytes int) {
+func (h host) CountDelivered(_ string, q *topology.Queue, messages, bytes int) {
 	h.c.note("got", letter(q.Group, q.ID), messages, bytes)
 }
 
@@ -395,7 +398,7 @@ func (h host) Stored(_ *record.Header, r *core.Record, scratch []byte, q *topolo
 	return wire.Message{Topic: []byte(q.Group), Queue: int32(q.ID), QueueOffset: int64(at), Body: r.Value, Props: scratch}, scratch
 }
 
-func (h host) Bury(_ string, _ *topology.Queue, m *wire.Message, done func(error)) {
+func (h host) DeadLetter(_ string, _ *topology.Queue, m *wire.Message, _ core.Time, done func(error)) {
 	h.c.note("bury", nameOf(m), string(wire.Prop(m.Props, "TAGS")))
 	h.c.post("bury", 0, func() { done(h.c.failure("Bury")) })
 }

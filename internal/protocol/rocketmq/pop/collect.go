@@ -132,7 +132,7 @@ func (p *pop) collectAgain(coder *record.Coder, t *part, a *core.ReadAnswer, mos
 			count = max(h.Count, 0)
 		}
 		var m wire.Message
-		m, scratch = p.s.host.Stored(b, r, scratch[:0], t.d.q.Load(), at, p.c.Local)
+		m, scratch = p.s.o.Store.Stored(b, r, scratch[:0], t.d.q.Load(), at, p.c.Local)
 		m.Reconsumed += count
 		t.take.Again = append(t.take.Again, h.Held)
 		if t.expired {
@@ -160,7 +160,7 @@ func (p *pop) takeNew(t *part, b *record.Header, at core.Offset, r *core.Record,
 		return false
 	}
 	var m wire.Message
-	m, *scratch = p.s.host.Stored(b, r, (*scratch)[:0], t.d.q.Load(), at, p.c.Local)
+	m, *scratch = p.s.o.Store.Stored(b, r, (*scratch)[:0], t.d.q.Load(), at, p.c.Local)
 	if p.filter.Matches(m.Props) {
 		t.take.New = append(t.take.New, at)
 		t.add(&m, 0)

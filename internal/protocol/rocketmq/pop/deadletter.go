@@ -15,7 +15,7 @@ func (p *pop) exhausted(due []ledger.Hold, sameAttempt bool) (dead []ledger.Hold
 	if p.purpose != taking || sameAttempt || len(due) == 0 {
 		return nil
 	}
-	retries := p.s.host.RetryMax(p.group)
+	retries := p.s.o.Groups.Of(p.group).RetryMax
 	for _, h := range due {
 		if int(h.Count) >= retries && h.Until != ledger.Behind {
 			dead = append(dead, h)
@@ -35,7 +35,7 @@ func (s *Service) deadLetter(group string, parts []*part) {
 		for i := range t.dead {
 			m := &t.dead[i]
 			held := []ledger.Held{{Offset: core.Offset(m.QueueOffset), At: t.take.At}}
-			s.host.Bury(group, t.d.q.Load(), m, func(err error) {
+			s.o.Store.DeadLetter(group, t.d.q.Load(), m, DeadLetterTimeout, func(err error) {
 				if err != nil {
 					s.o.Log.Warn("failed to move message to dead-letter queue; will retry", "group", group, "stream", t.d.q.Load().Name,
 						"offset", m.QueueOffset, "err", err)

@@ -79,10 +79,10 @@ func (s *Service) finish(p *pop) {
 			p.c.Locked(func(core.Now) { p.none(false) })
 		}
 	case pause: // until the ledger has what was found
-		s.host.After(retryEvery, func(core.Now) { s.try(p) })
+		s.o.Node.After(retryEvery, func(core.Now) { s.try(p) })
 		return
 	case unplaced:
-		s.host.After(retryEvery, func(core.Now) { s.start(p) })
+		s.o.Node.After(retryEvery, func(core.Now) { s.start(p) })
 		return
 	case again:
 		s.try(p)
@@ -132,7 +132,7 @@ const bucketRetry = 3 * core.Second
 // take messages from their other queues without waiting for this one.
 func (s *Service) awaitDownload(d *counter, from core.Offset) {
 	r := core.Read{Parts: []core.ReadPart{{Stream: d.Stream, From: from, BytesMax: 1}}, BytesMax: 1, Stable: true, FailFast: true,
-		Copy: s.host.SlaveServes(d.q.Load().Stream.Load())}
+		Copy: s.o.Available.SlaveServes(d.q.Load().Stream.Load())}
 	s.core.Log().Read(r, func(as []core.ReadAnswer) {
 		pause := retryEvery
 		if tier.IsUnavailable(as[0].Err) {
@@ -157,7 +157,7 @@ func (s *Service) rewind(t *part) {
 
 // freeAfter frees a busy counter after a pause, and wakes its line.
 func (s *Service) freeAfter(pause core.Time, d *counter) {
-	s.host.After(pause, func(core.Now) {
+	s.o.Node.After(pause, func(core.Now) {
 		s.mu.Lock()
 		d.busy = false
 		s.mu.Unlock()
@@ -176,7 +176,7 @@ func (s *Service) watch(d *counter) {
 	from := max(d.seen, d.passed)
 	s.mu.Unlock()
 	r := core.Read{Parts: []core.ReadPart{{Stream: d.Stream, From: from, BytesMax: 1}}, BytesMin: 1,
-		BytesMax: 1, Wait: 20 * core.Second, Stable: true, Copy: s.host.SlaveServes(d.q.Load().Stream.Load())}
+		BytesMax: 1, Wait: 20 * core.Second, Stable: true, Copy: s.o.Available.SlaveServes(d.q.Load().Stream.Load())}
 	s.core.Log().Read(r, func(as []core.ReadAnswer) {
 		next := func(core.Now) {
 			s.mu.Lock()
@@ -189,7 +189,7 @@ func (s *Service) watch(d *counter) {
 			s.watch(d)
 		}
 		if as[0].Err != nil {
-			s.host.After(retryEvery, next)
+			s.o.Node.After(retryEvery, next)
 			return
 		}
 		next(core.Now{})
@@ -228,7 +228,7 @@ func (s *Service) answer(p *pop, parts []*part) {
 			out = append(out, t.out...)
 		}
 		if p.purpose != noticing {
-			s.host.Got(p.group, t.d.q.Load(), len(os), len(t.out))
+			s.o.Node.CountDelivered(p.group, t.d.q.Load(), len(os), len(t.out))
 		}
 		t.out = nil // timers refer to the request until its polling time is over
 	}

@@ -107,8 +107,8 @@ func (s *Service) request(c *remoting.Conn, home string, kind purpose) *pop {
 		return nil
 	}
 	p.known = t
-	refusal := s.host.ReadRefusal(p.group, p.topic)
-	p.ranked = !p.order && t.MessageType() == "PRIORITY" && int(c.W.Now().Wall%100) < s.host.PriorityFactor(p.group)
+	refusal := s.o.Groups.ReadRefusal(p.group, p.topic)
+	p.ranked = !p.order && t.MessageType() == "PRIORITY" && int(c.W.Now().Wall%100) < s.o.Groups.Of(p.group).PriorityFactor()
 	switch {
 	case kind == taking && p.most > mostMax:
 		c.Fail(wire.InvalidParameter, fmt.Sprintf("the broker[%s] pop message's num is greater than %d",
@@ -151,7 +151,7 @@ func partOf(t *topology.Topic, broker, home string) *topology.Part {
 // reachable returns the parts of a topic that this node can read, or all if it can read none. Each try waits for
 // all of its queues, so one unreachable master would delay the messages of the others.
 func (s *Service) reachable(t *topology.Topic) []*topology.Part {
-	unreachable := func(p *topology.Part) bool { return !s.host.Readable(t, p.Group) }
+	unreachable := func(p *topology.Part) bool { return !s.o.Available.Readable(t, p.Group) }
 	if !slices.ContainsFunc(t.Parts, unreachable) {
 		return t.Parts
 	}

@@ -10,6 +10,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/record"
 	"trine/internal/front"
+	"trine/internal/protocol/rocketmq/groupconfig"
 	"trine/internal/protocol/rocketmq/pop/ledger"
 
 	"trine/internal/protocol/rocketmq/remoting"
@@ -18,49 +19,40 @@ import (
 	"trine/internal/util/memory"
 )
 
-// Host is the broker around it.
-type Host interface {
-	// ReadRefusal returns why a consumer group may not read a topic, or "" if it may.
-	ReadRefusal(group, topic string) string
-	// RetryMax returns how often a message is redelivered to a consumer group.
-	RetryMax(group string) int
-	// PriorityFactor returns which percentage of a consumer group's requests goes by priority.
-	PriorityFactor(group string) int
-	// Readable reports whether this node can read the queues that a broker has of a topic.
-	Readable(t *topology.Topic, broker string) bool
-	// Members gives a consumer group's clients in order.
-	Members(group string) []string
-	// Committed gives where a group stands by offsets; exact, after all that was
-	// acknowledged before, only once Current has called back.
-	Committed(group string, q *topology.Queue) (core.Offset, bool)
-	Current(do func(err error))
-	// Resume is like Committed, but moves the offset back if the queue was truncated below it.
-	Resume(group string, q *topology.Queue, done func(at core.Offset, known bool, err error))
-	// Locate finds the start or the end of a queue, on a slave if necessary.
-	Locate(q *topology.Queue, kind core.FindKind, done func(core.Offset, error))
-	// SlaveServes reports whether a queue's master is unavailable and a slave can be read instead. s may be nil.
-	SlaveServes(s *core.Stream) bool
-	// Generation returns a number that changes with each reset of a group's offset.
-	Generation(group string, q *topology.Queue) uint64
-	// Commit stores a group's offset, unless it was reset after that generation, or another node has stored a higher one.
-	Commit(group string, q *topology.Queue, at core.Offset, generation uint64)
-	// Stored makes a record a message at its place, with scratch for its properties.
-	Stored(b *record.Header, r *core.Record, scratch []byte, q *topology.Queue, at core.Offset,
-		store wire.Host) (wire.Message, []byte)
-	// Bury appends a message to a group's dead letters.
-	Bury(group string, q *topology.Queue, m *wire.Message, done func(err error))
-	// Got counts messages of a queue that clients of a group were given.
-	Got(group string, q *topology.Queue, messages, bytes int)
-	// After calls do when d has passed, with no connection locked.
-	After(d core.Time, do func(now core.Now))
-}
-
-// Options are what a Service needs to know.
+// Options are the components that a Service uses, and its limits. The interfaces let tests delay each result.
 type Options struct {
+	Node interface { // *env.Node
+		After(d core.Time, do func(core.Now))
+		CountDelivered(group string, q *topology.Queue, messages, bytes int)
+	}
+	Groups interface { // *groupconfig.Store
+		Of(group string) *groupconfig.Group
+		ReadRefusal(group, topic string) string
+	}
+	Available interface { // *availability.Tracker
+		Readable(t *topology.Topic, broker string) bool
+		SlaveServes(s *core.Stream) bool
+	}
+	Offsets interface { // *offsets.Store
+		Sync(done func(error))
+		Resolve(group string, q *topology.Queue, done func(at core.Offset, known bool, err error))
+		Generation(group string, q *topology.Queue) uint64
+		CommitPopped(group string, q *topology.Queue, at core.Offset, generation uint64)
+	}
+	Store interface { // *store.Store
+		Boundary(q *topology.Queue, kind core.FindKind, done func(core.Offset, error))
+		Stored(b *record.Header, r *core.Record, scratch []byte, q *topology.Queue, at core.Offset, store wire.Host) (wire.Message, []byte)
+		DeadLetter(group string, q *topology.Queue, m *wire.Message, timeout core.Time, done func(error))
+	}
+	ClientIDs func(group string) []string // a group's members, sorted
+
 	Bytes   int // of an answer's messages, about
 	Account *memory.Account
 	Log     *slog.Logger
 }
+
+// DeadLetterTimeout ends the move of a dead letter before the message becomes visible again.
+const DeadLetterTimeout = core.Time(DeadLetterMs) * core.Millisecond / 2
 
 // Name is the ledger's stream.
 const Name = topology.Prefix + "pop"
@@ -69,7 +61,6 @@ const Name = topology.Prefix + "pop"
 type Service struct {
 	core  front.Core
 	view  *topology.View
-	host  Host
 	clerk *ledgerCopy
 	o     Options
 
@@ -114,10 +105,10 @@ type counter struct {
 func (d *counter) idle() bool { return len(d.line) == 0 && !d.busy }
 
 // New begins to follow the ledger.
-func New(c front.Core, view *topology.View, host Host, o Options) *Service {
-	s := &Service{core: c, view: view, host: host, o: o, counters: map[ledger.Key]*counter{},
+func New(c front.Core, view *topology.View, o Options) *Service {
+	s := &Service{core: c, view: view, o: o, counters: map[ledger.Key]*counter{},
 		pops: map[*remoting.Conn]*asker{}, reads: map[*pendingRead]bool{}}
-	s.clerk = newLedgerCopy(c, ledgerOptions{Name: Name, Streams: "", After: host.After,
+	s.clerk = newLedgerCopy(c, ledgerOptions{Name: Name, Streams: "", After: o.Node.After,
 		Changed: s.changed, Log: o.Log})
 	return s
 }
@@ -286,7 +277,7 @@ func (s *Service) restartFuture(d *counter) {
 
 // save commits below where all is settled, for who looks at offsets or goes on by them.
 func (s *Service) save(d *counter) {
-	generation := s.host.Generation(d.Group, d.q.Load())
+	generation := s.o.Offsets.Generation(d.Group, d.q.Load())
 	s.mu.Lock()
 	reset := d.generation != generation
 	s.mu.Unlock()
@@ -321,7 +312,7 @@ func (s *Service) saveIn(d *counter, generation uint64) {
 	q := d.q.Load()
 	s.mu.Unlock()
 	if !same {
-		s.host.Commit(d.Group, q, low, generation)
+		s.o.Offsets.CommitPopped(d.Group, q, low, generation)
 	}
 }
 
@@ -335,7 +326,7 @@ func (s *Service) Closed(c *remoting.Conn) {
 	delete(s.pops, c)
 	s.mu.Unlock()
 	for _, p := range left {
-		s.host.After(0, func(core.Now) {
+		s.o.Node.After(0, func(core.Now) {
 			s.leave(p, false)
 			s.mu.Lock()
 			away := p.away

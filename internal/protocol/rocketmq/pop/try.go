@@ -51,7 +51,7 @@ func (s *Service) start(p *pop) {
 		}
 	})
 	if !whole {
-		s.host.After(retryEvery, func(core.Now) { s.start(p) })
+		s.o.Node.After(retryEvery, func(core.Now) { s.start(p) })
 		return
 	}
 	s.mu.Lock()
@@ -66,7 +66,7 @@ func (s *Service) start(p *pop) {
 		s.try(p)
 		return
 	}
-	s.host.Current(func(error) { s.place(p, rest) })
+	s.o.Offsets.Sync(func(error) { s.place(p, rest) })
 }
 
 // follow forgets the offsets in memory if they belong to an earlier history of the log. The caller holds Service.mu.
@@ -93,17 +93,17 @@ func (s *Service) place(p *pop, ds []*counter) {
 		s.mu.Unlock()
 		s.place(p, ds[1:])
 	}
-	s.host.Resume(d.Group, q, func(at core.Offset, known bool, err error) {
+	s.o.Offsets.Resolve(d.Group, q, func(at core.Offset, known bool, err error) {
 		if known {
 			begin(at, err)
 			return
 		}
-		s.host.Locate(q, core.FindStart, func(start core.Offset, err error) {
+		s.o.Store.Boundary(q, core.FindStart, func(start core.Offset, err error) {
 			if err != nil || p.fromStart || start == 0 {
 				begin(start, err)
 				return
 			}
-			s.host.Locate(q, core.FindEnd, func(end core.Offset, err error) {
+			s.o.Store.Boundary(q, core.FindEnd, func(end core.Offset, err error) {
 				begin(max(end-1, start), err) // the last one, as RocketMQ
 			})
 		})
@@ -141,13 +141,13 @@ func (p *pop) reserve() bool {
 
 // search looks for messages at the counters that a request has reserved.
 func (s *Service) search(p *pop) {
-	if reason := s.host.ReadRefusal(p.group, p.topic); reason != "" {
-		s.host.After(0, func(core.Now) { s.refuse(p, reason) }) // a connection may be locked
+	if reason := s.o.Groups.ReadRefusal(p.group, p.topic); reason != "" {
+		s.o.Node.After(0, func(core.Now) { s.refuse(p, reason) }) // a connection may be locked
 		return
 	}
 	p.at = p.c.W.Now().Wall
 	if !s.clerk.With(func(l *ledger.Ledger) { p.look(l) }) {
-		s.host.After(retryEvery, func(core.Now) { s.finish(p) })
+		s.o.Node.After(retryEvery, func(core.Now) { s.finish(p) })
 		return
 	}
 	p.read()
@@ -237,14 +237,14 @@ func (p *pop) read() {
 		}
 	}
 	if len(ts) == 0 { // not at once: a connection may be locked
-		p.s.host.After(0, func(core.Now) { p.s.finish(p) })
+		p.s.o.Node.After(0, func(core.Now) { p.s.finish(p) })
 		return
 	}
 	pending := p.beginRead(ts)
 	most := max(p.s.o.Bytes/len(ts), convert.InlineMax)
 	for i, t := range ts {
 		part := core.ReadPart{Stream: t.d.Stream, From: t.from, BytesMax: most}
-		if t.slave = p.s.host.SlaveServes(t.stream); t.from == t.next && !t.slave {
+		if t.slave = p.s.o.Available.SlaveServes(t.stream); t.from == t.next && !t.slave {
 			part.LastEpoch = position.LastEpoch(t.stream, t.epoch)
 		}
 		r := core.Read{Parts: []core.ReadPart{part}, BytesMax: most, Stable: true, Copy: t.slave, FailFast: true, Polling: true}
@@ -288,7 +288,7 @@ func (p *pop) aside(do func() bool) {
 			p.away = false
 			s.mu.Unlock()
 			if !do() {
-				s.host.After(0, func(core.Now) { s.finish(p) }) // the connection is locked
+				s.o.Node.After(0, func(core.Now) { s.finish(p) }) // the connection is locked
 			}
 		})
 	})

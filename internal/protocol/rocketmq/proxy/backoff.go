@@ -6,19 +6,19 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"trine/internal/protocol/rocketmq/admin"
-	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/groupconfig"
+	v2 "trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 // backoff returns a group's retry policy in a form that the client's SDK reads: Node.js reads only exponential
 // policies, and Python only lists. A group without a policy waits for the broker's delay levels.
-func backoff(group *admin.Group, levels []int64, sdk *language) *v2.RetryPolicy {
+func backoff(group *groupconfig.Group, levels []int64, sdk *language) *v2.RetryPolicy {
 	exponential, delays := group.RetryPolicy.Effective(levels)
 	switch {
 	case exponential != nil && sdk == languages["PYTHON"]:
 		exponential, delays = nil, exponential.Delays()
 	case exponential == nil && sdk == languages["NODE_JS"]:
-		exponential = &admin.ExponentialRetry{InitialMs: delays[0], MaxMs: slices.Max(delays), Multiplier: 2}
+		exponential = &groupconfig.ExponentialRetry{InitialMs: delays[0], MaxMs: slices.Max(delays), Multiplier: 2}
 	}
 	policy := &v2.RetryPolicy{MaxAttempts: int32(group.RetryMax + 1)}
 	if exponential != nil {

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"trine/internal/front/fronttest"
-	"trine/internal/protocol/rocketmq/admin"
-	"trine/internal/protocol/rocketmq/proxy/v2"
+	"trine/internal/protocol/rocketmq/groupconfig"
+	v2 "trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 )
@@ -47,15 +47,15 @@ func TestPrefixedNamesTakePrecedenceOverPlainNames(t *testing.T) {
 }
 
 func TestRetryPolicyIsSentInTheFormThatEachSDKReads(t *testing.T) {
-	list := admin.RetryPolicy{Type: "CUSTOMIZED", Customized: &admin.CustomizedRetry{Next: []int64{20, 30}}}
-	growing := admin.RetryPolicy{Type: "EXPONENTIAL", Exponential: &admin.ExponentialRetry{InitialMs: 10, MaxMs: 50, Multiplier: 3}}
+	list := groupconfig.RetryPolicy{Type: "CUSTOMIZED", Customized: &groupconfig.CustomizedRetry{Next: []int64{20, 30}}}
+	growing := groupconfig.RetryPolicy{Type: "EXPONENTIAL", Exponential: &groupconfig.ExponentialRetry{InitialMs: 10, MaxMs: 50, Multiplier: 3}}
 	for _, c := range []struct {
 		sdk    string
-		policy admin.RetryPolicy
+		policy groupconfig.RetryPolicy
 		want   string
-	}{{"JAVA", admin.RetryPolicy{}, "[7ms]"}, {"JAVA", list, "[20ms 30ms]"}, {"JAVA", growing, "10ms to 50ms by 3"},
+	}{{"JAVA", groupconfig.RetryPolicy{}, "[7ms]"}, {"JAVA", list, "[20ms 30ms]"}, {"JAVA", growing, "10ms to 50ms by 3"},
 		{"PYTHON", growing, "[10ms 30ms 50ms]"}, {"NODE_JS", list, "20ms to 30ms by 2"}} {
-		p := backoff(&admin.Group{RetryPolicy: c.policy}, []int64{7}, languages[c.sdk])
+		p := backoff(&groupconfig.Group{RetryPolicy: c.policy}, []int64{7}, languages[c.sdk])
 		var delays []time.Duration
 		for _, d := range p.GetCustomizedBackoff().GetNext() {
 			delays = append(delays, d.AsDuration())

@@ -8,11 +8,11 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/availability"
 	"trine/internal/protocol/rocketmq/conn"
 	"trine/internal/protocol/rocketmq/env"
 	"trine/internal/protocol/rocketmq/filter"
+	"trine/internal/protocol/rocketmq/groupconfig"
 	"trine/internal/protocol/rocketmq/membership"
 	"trine/internal/protocol/rocketmq/message"
 	"trine/internal/protocol/rocketmq/offsets"
@@ -39,7 +39,7 @@ type Service struct {
 	Node        *env.Node
 	Available   *availability.Tracker
 	Encoder     *message.Encoder
-	Groups      *admin.Groups
+	Groups      *groupconfig.Store
 	Members     *membership.Registry
 	Offsets     *offsets.Store
 	RecordGroup func(name string) // called for a connection's first pull of a group from a queue

@@ -12,10 +12,10 @@ import (
 	"trine/internal/front/audit"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/acl"
-	"trine/internal/protocol/rocketmq/admin"
 	"trine/internal/protocol/rocketmq/availability"
 	"trine/internal/protocol/rocketmq/conn"
 	"trine/internal/protocol/rocketmq/env"
+	"trine/internal/protocol/rocketmq/groupconfig"
 	"trine/internal/protocol/rocketmq/lite"
 	"trine/internal/protocol/rocketmq/membership"
 	"trine/internal/protocol/rocketmq/message"
@@ -45,7 +45,7 @@ type Service struct {
 	Node      *env.Node
 	Available *availability.Tracker
 	Store     *store.Store
-	Groups    *admin.Groups
+	Groups    *groupconfig.Store
 	Members   *membership.Registry
 	Lite      *lite.Service
 

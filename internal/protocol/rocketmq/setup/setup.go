@@ -23,7 +23,6 @@ import (
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/protocol/rocketmq/transaction"
 	"trine/internal/service/auth"
-	"trine/internal/service/httpjson"
 )
 
 // The standard ports.
@@ -197,7 +196,9 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	h.Replicas.Add(f.Node.View.ReplicaSubject())
 	h.HTTP.ServeBulk(h.Protocol, &bulkapi.Protocol{Gateway: f.Gateway, Clock: h.Clock})
 	h.HTTP.Handle("POST "+transaction.CheckPath, http.HandlerFunc(f.Transactions.ServeCheck))
-	httpapi.Register(h.HTTP, f.Admin, httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()})
+	operations := &httpapi.Operations{Core: h.Core, Admin: f.Admin}
+	h.HTTP.Route(httpapi.Routes(operations)...)
+	h.HTTP.Define(httpapi.Definitions{Operations: operations})
 	h.HTTP.Expose("/metrics/rocketmq", f.Monitoring.Exporter(h.HTTP.Survey))
 	h.Serving(f.Serve(l))
 	h.BrokerPorts = f.BrokerPorts

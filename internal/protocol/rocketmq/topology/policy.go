@@ -152,5 +152,5 @@ func (g *GroupConf) Refused(err error, has bool) int {
 const (
 	queuesAuto     = 4    // of a topic that creates itself, a group
 	QueuesTemplate = 8    // what the template topic offers
-	queuesMax      = 1024 // a group and topic
+	QueuesMax      = 1024 // a group and topic
 )

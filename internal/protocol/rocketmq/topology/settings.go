@@ -158,8 +158,8 @@ func delaysOf(text string) (all []int64, err error) {
 		}
 		all = append(all, n*unit)
 	}
-	if len(all) == 0 || len(all) > queuesMax {
-		return nil, fmt.Errorf("%s: expected 1 to %d levels, got %d", SettingDelays, queuesMax, len(all))
+	if len(all) == 0 || len(all) > QueuesMax {
+		return nil, fmt.Errorf("%s: expected 1 to %d levels, got %d", SettingDelays, QueuesMax, len(all))
 	}
 	return all, nil
 }
@@ -322,23 +322,27 @@ func (v *View) alterSettings(group string, now core.Stamp, alter func(d *setting
 
 // retain applies a group's settings to its existing queues.
 func (v *View) retain(group string, done func(error)) {
-	v.alterQueues(func(tx *front.Tx) (puts []core.Change) {
-		g := v.readSettings(tx, group)
-		for _, name := range v.Topics() {
-			if t := v.Topic([]byte(name)); t != nil && t.Part(group) != nil {
-				puts = v.appendRetention(puts, g, t, t.Part(group))
-			}
-		}
-		return puts
-	}, done)
+	v.alterQueues(func(tx *front.Tx) []core.Change { return v.retentionAlters(v.readSettings(tx, group)) }, done)
 }
 
-// RetainTopic applies a topic's attributes to its existing queues at all brokers.
-func (v *View) RetainTopic(name string, done func(error)) {
+// retentionAlters returns the changes that apply a group's settings to its queues.
+func (v *View) retentionAlters(g *Group) (puts []core.Change) {
+	for _, name := range v.Topics() {
+		if t := v.Topic([]byte(name)); t != nil && t.Part(g.Name) != nil {
+			puts = v.appendRetention(puts, g, t, t.Part(g.Name))
+		}
+	}
+	return puts
+}
+
+// RetainTopics applies the attributes of changed topics to their existing queues at all brokers.
+func (v *View) RetainTopics(changed []*Change, done func(error)) {
 	v.alterQueues(func(tx *front.Tx) (puts []core.Change) {
-		if t := v.readTopic(tx, name); t != nil {
-			for _, p := range t.Parts {
-				puts = v.appendRetention(puts, v.Group(p.Group), t, p)
+		for _, c := range changed {
+			if t := v.readTopic(tx, c.Topic); t != nil {
+				for _, p := range t.Parts {
+					puts = v.appendRetention(puts, v.Group(p.Group), t, p)
+				}
 			}
 		}
 		return puts

@@ -65,6 +65,9 @@ type Change struct {
 	Grow   bool              // parts that are there stay as they are: only missing ones are made
 	Flags  int               // system flags that it shall have too
 	Alter  func(d *TopicDoc) // nil, or: what else to set
+	Exists *bool             // if set, the change fails unless this tells whether the topic exists
+
+	others []*Change // in the same transaction
 	done   []func(error)
 }
 
@@ -133,6 +136,12 @@ func (v *View) Ensure(c *Change, done func(error)) {
 	}
 }
 
+// EnsureAll is like Ensure for changes of different topics, which it commits in one transaction.
+func (v *View) EnsureAll(changes []*Change, done func(error)) {
+	changes[0].others = changes[1:]
+	v.Ensure(changes[0], done)
+}
+
 // changed ends a change and begins the next.
 func (v *View) changed(c *Change, err error) {
 	v.mu.Lock()
@@ -152,15 +161,32 @@ func (v *View) changed(c *Change, err error) {
 
 // putTopic puts a change that is the first of v.changes.
 func (v *View) putTopic(c *Change) {
-	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
-		puts, err := v.topicPuts(tx, c)
-		tx.Apply(puts...)
-		return err
-	}, func(err error) { v.changed(c, err) })
+	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error { return v.planTopics(tx, c) }, func(err error) { v.changed(c, err) })
 }
 
-// topicPuts gives the changes of the catalog that make c; none where all is there.
-func (v *View) topicPuts(tx *front.Tx, c *Change) ([]core.Change, error) {
+// planTopics adds a change and its others to a transaction, and reserves the numbers of their new queues.
+func (v *View) planTopics(tx *front.Tx, c *Change) error {
+	first, expect := uint32(1), core.NoRevision
+	if d, ok := v.core.Cluster().Get(numbersKey); ok {
+		n, _ := strconv.ParseUint(string(d.Value), 10, 32)
+		first, expect = uint32(n), d.Revision
+	}
+	next := first
+	for _, one := range append([]*Change{c}, c.others...) {
+		puts, err := v.topicPuts(tx, one, &next)
+		if err != nil {
+			return err
+		}
+		tx.Apply(puts...)
+	}
+	if next != first {
+		tx.Apply(core.Change{Key: numbersKey, Expect: expect, Value: strconv.AppendUint(nil, uint64(next), 10)})
+	}
+	return nil
+}
+
+// topicPuts returns the changes of the metadata for c, if there are any. next is the first unused queue number.
+func (v *View) topicPuts(tx *front.Tx, c *Change, next *uint32) ([]core.Change, error) {
 	if err := v.refuseShared(c.Topic); err != nil {
 		return nil, err
 	}
@@ -174,13 +200,10 @@ func (v *View) topicPuts(tx *front.Tx, c *Change) ([]core.Change, error) {
 		}
 		expect = old.Revision
 	}
-	before := wire.Encode(&d)
-	next, numbersExpect := uint32(1), core.NoRevision
-	if n, ok := cluster.Get(numbersKey); ok {
-		v, _ := strconv.ParseUint(string(n.Value), 10, 32)
-		next, numbersExpect = uint32(v), n.Revision
+	if exists := expect != core.NoRevision; c.Exists != nil && exists != *c.Exists {
+		return nil, &core.Error{Op: "configure topic", Name: c.Topic, Kind: map[bool]core.Kind{true: core.Exist, false: core.NotExist}[exists]}
 	}
-	first := next
+	before := wire.Encode(&d)
 	d.SysFlag |= c.Flags
 	if c.Alter != nil {
 		previous := d.tiering()
@@ -191,7 +214,7 @@ func (v *View) topicPuts(tx *front.Tx, c *Change) ([]core.Change, error) {
 	}
 	var puts []core.Change
 	for _, w := range c.Wishes {
-		defines, err := v.apply(tx, &d, c, w, &next)
+		defines, err := v.apply(tx, &d, c, w, next)
 		if err != nil {
 			return nil, err
 		}
@@ -208,10 +231,6 @@ func (v *View) topicPuts(tx *front.Tx, c *Change) ([]core.Change, error) {
 	if expect == core.NoRevision {
 		puts = append(puts, sharing.Untaken(interop.Name, c.Topic))
 	}
-	if next != first {
-		puts = append(puts, core.Change{Key: numbersKey, Expect: numbersExpect,
-			Value: strconv.AppendUint(nil, uint64(next), 10)})
-	}
 	return puts, nil
 }
 
@@ -221,9 +240,9 @@ func (v *View) apply(tx *front.Tx, d *TopicDoc, c *Change, w Wish, next *uint32)
 	if p != nil && c.Grow && (!Internal(c.Topic) || len(p.Numbers) >= w.Read) {
 		return nil, nil
 	}
-	if w.Read < 1 || w.Write < 1 || max(w.Read, w.Write) > queuesMax {
+	if w.Read < 1 || w.Write < 1 || max(w.Read, w.Write) > QueuesMax {
 		return nil, &core.Error{Op: "create topic", Name: c.Topic, Kind: core.Invalid,
-			Detail: fmt.Sprintf("readQueueNums (%d) and writeQueueNums (%d) must be from 1 to %d", w.Read, w.Write, queuesMax)}
+			Detail: fmt.Sprintf("readQueueNums (%d) and writeQueueNums (%d) must be from 1 to %d", w.Read, w.Write, QueuesMax)}
 	}
 	if p == nil {
 		d.Parts = append(d.Parts, PartDoc{Group: w.Group})
@@ -299,13 +318,8 @@ func (v *View) convertGroup(name string, alter func(d *GroupDoc), done func(erro
 	var first []core.Change
 	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
 		g := v.changeGroup(tx, name, alter)
-		if err := g.Check(); err != nil {
+		if err := v.checkGroup(g); err != nil {
 			return err
-		}
-		if cluster := v.core.Cluster(); g.Policy().MinZones > v.Group(name).MinZones {
-			if err := core.LayoutOf(cluster.Nodes()).CheckMinZones(g.MinZones); err != nil {
-				return err
-			}
 		}
 		first = v.queueAlters(g)
 		tx.Apply(first[:min(len(first), altersPerPut)]...)
@@ -431,30 +445,4 @@ func (v *View) alterOthers(find func(*front.Tx) []core.Change, altered []core.Ch
 		}
 		v.alterOthers(find, append(altered, left[:altersPerPut]...), done)
 	})
-}
-
-// RemovePart ends a group's queues of a topic, and the topic with the last.
-func (v *View) RemovePart(name, group string, done func(error)) {
-	front.UpdateOnLoop(v.core.Cluster(), func(tx *front.Tx) error {
-		if err := v.refuseShared(name); err != nil {
-			return err
-		}
-		d, _ := tx.Get(topicPrefix + name)
-		var doc TopicDoc
-		if json.Unmarshal(d.Value, &doc) != nil || doc.Part(group) == nil {
-			return nil
-		}
-		for id := range doc.Part(group).Numbers {
-			tx.Apply(core.Change{Stream: streamName(name, group, id)})
-		}
-		if doc.Parts = slices.DeleteFunc(doc.Parts, func(p PartDoc) bool { return p.Group == group }); len(doc.Parts) > 0 {
-			tx.Put(d.Key, wire.Encode(&doc))
-			return nil
-		}
-		if tx.StreamID(interop.LiteState+name) != 0 {
-			tx.Apply(core.Change{Stream: interop.LiteState + name})
-		}
-		tx.Delete(d.Key)
-		return nil
-	}, done)
 }

@@ -1,7 +1,9 @@
-package admin
+package groupconfig
 
 import (
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 
 	"trine/internal/core"
@@ -14,10 +16,9 @@ const recordedPrefix = "rocket/recorded/"
 // recordedMax limits these documents, because some applications use a new group name at every start.
 const recordedMax = 10_000
 
-// RecordGroup keeps a group in the list of all groups until it is deleted, like a group that RocketMQ has created
+// Record keeps a group in the list of all groups until it is deleted, like a group that RocketMQ has created
 // automatically. It does not wait for the result. After a failure, the next call tries again.
-func (s *Service) RecordGroup(name string) {
-	gs, cluster := s.groups, s.core.Cluster()
+func (gs *Store) Record(cluster front.Cluster, name string) {
 	gs.mu.Lock()
 	if _, known := gs.recorded[name]; known || gs.at[name] != nil || len(gs.recorded) >= recordedMax {
 		gs.mu.Unlock()
@@ -34,12 +35,12 @@ func (s *Service) RecordGroup(name string) {
 	})
 }
 
-func (gs *Groups) recordedChanged(d *core.Document) {
+func (gs *Store) recordedChanged(d *core.Document) {
 	key, ok := strings.CutPrefix(d.Key, recordedPrefix)
 	if !ok {
 		return
 	}
-	name, _ := url.PathUnescape(key) // RecordGroup has escaped it
+	name, _ := url.PathUnescape(key) // Record has escaped it
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	if d.Value == nil {
@@ -47,4 +48,11 @@ func (gs *Groups) recordedChanged(d *core.Document) {
 	} else {
 		gs.recorded[name] = true
 	}
+}
+
+// Recorded returns the groups that were passed to Record.
+func (gs *Store) Recorded() []string {
+	gs.mu.RLock()
+	defer gs.mu.RUnlock()
+	return slices.Collect(maps.Keys(gs.recorded))
 }

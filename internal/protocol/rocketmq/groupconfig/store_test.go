@@ -1,25 +1,29 @@
-package admin
+package groupconfig
 
 import (
 	"testing"
 
+	"trine/internal/front"
 	"trine/internal/front/fronttest"
 )
 
 func TestGroupChangeKeepsAConcurrentOne(t *testing.T) {
 	b := fronttest.New(fronttest.RealTime())
 	defer b.Close()
-	s := &Service{core: b, groups: NewGroups()}
+	s := NewStore()
 	change := func(edit func(*Group)) {
-		err := s.ChangeGroup(t.Context(), "g", func(g *Group, _ bool) error {
+		err := front.AwaitUpdate(t.Context(), b.Cluster(), func(tx *front.Tx) error {
+			g := s.Read(tx, "g")
 			edit(g)
-			return nil
+			put, err := s.Put(g)
+			tx.Apply(put)
+			return err
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		stored, _ := b.Cluster().Get(groupPrefix + "g")
-		s.groups.Changed(&stored)
+		s.Changed(&stored)
 	}
 	for retries := range 2 { // first a new group, then an existing one
 		change(func(g *Group) {
@@ -28,7 +32,7 @@ func TestGroupChangeKeepsAConcurrentOne(t *testing.T) {
 			}
 			g.RetryQueues = retries
 		})
-		if g, _ := s.Group("g"); g.RetryMax != retries || g.RetryQueues != retries {
+		if g := s.Of("g"); g.RetryMax != retries || g.RetryQueues != retries {
 			t.Errorf("got %d retries and %d retry queues, want %d of each", g.RetryMax, g.RetryQueues, retries)
 		}
 	}

@@ -1,4 +1,4 @@
-package admin
+package groupconfig
 
 import (
 	"encoding/json"

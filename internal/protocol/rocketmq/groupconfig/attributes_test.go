@@ -1,4 +1,4 @@
-package admin
+package groupconfig
 
 import (
 	"maps"
@@ -8,7 +8,7 @@ import (
 )
 
 func TestAttributesOfAGroupAreSetOneByOne(t *testing.T) {
-	s := &Service{groups: NewGroups()}
+	s := NewStore()
 	for _, c := range []struct {
 		change string
 		want   map[string]string // nil: refused
@@ -21,23 +21,23 @@ func TestAttributesOfAGroupAreSetOneByOne(t *testing.T) {
 		{`{"-priority.factor":""}`, map[string]string{}},
 		{`{"-priority.factor":""}`, map[string]string{}}, // administrators tell every broker
 	} {
-		put, err := s.groupAsked([]byte(`{"groupName":"g","attributes":` + c.change + `}`))
+		put, err := s.PutJSON([]byte(`{"groupName":"g","attributes":` + c.change + `}`))
 		if err != nil {
 			if c.want != nil {
 				t.Errorf("%s: %v", c.change, err)
 			}
 			continue
 		}
-		s.groups.Changed(&core.Document{Key: put.Key, Value: put.Value})
-		if got := s.groups.Of("g").Attributes; !maps.Equal(got, c.want) {
+		s.Changed(&core.Document{Key: put.Key, Value: put.Value})
+		if got := s.Of("g").Attributes; !maps.Equal(got, c.want) {
 			t.Errorf("%s: %v, not %v", c.change, got, c.want)
 		}
 	}
-	if f := s.groups.Of("g").PriorityFactor(); f != 100 {
+	if f := s.Of("g").PriorityFactor(); f != 100 {
 		t.Errorf("without the attribute, %d %% of the requests go by priority", f)
 	}
-	s.groups.Changed(&core.Document{Key: groupPrefix + "old", Value: []byte(`{"groupName":"old","attributes":{"+priority.factor":"0"}}`)})
-	if f := s.groups.Of("old").PriorityFactor(); f != 0 {
+	s.Changed(&core.Document{Key: groupPrefix + "old", Value: []byte(`{"groupName":"old","attributes":{"+priority.factor":"0"}}`)})
+	if f := s.Of("old").PriorityFactor(); f != 0 {
 		t.Errorf("what an earlier release stored is read as %d", f)
 	}
 }

@@ -1,0 +1,2 @@
+// Package definitionstest applies and exports documents in the tests of a definitions.Provider.
+package definitionstest
