@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"net/url"
 
 	"trine/internal/core"
-	"trine/internal/front"
 	"trine/internal/front/interop/sharing"
 	"trine/internal/service/auth"
 	"trine/internal/service/bulk"
@@ -147,21 +145,5 @@ func (a *Admin) purge(r *httpjson.Request, _ httpjson.None, ref monitor.Ref) (*o
 	case a.queues == nil:
 		return nil, errNoQueues
 	}
-	if err := v.Check(auth.Read, o); err != nil {
-		return nil, err
-	}
-	var purgeable int64
-	for _, s := range c.survey.Parts(o) {
-		info, err := front.Await(r.Context(), func(done func(core.QueueInfo, error)) { c.Queue().Inspect(s.ID, done) })
-		if err != nil {
-			return nil, err
-		}
-		purgeable += info.Ready + info.Delayed + info.Forwarding
-	}
-	op := new(operation.Op[monitor.Purged])
-	op.Add(func(ctx context.Context) (err error) {
-		op.Result.Purged, err = a.queues.Purge(ctx, by(v, r.Request), o.VHost, o.Name)
-		return err
-	}, o.PurgeChanges(purgeable)...)
-	return op, nil
+	return a.queues.PlanPurge(r.Context(), by(v, r.Request), o.VHost, o.Name)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -16,13 +15,7 @@ import (
 
 // routeObjects adds what is asked of queues and topics.
 func (a *Admin) routeObjects() {
-	for pattern, answer := range map[string]func(*side, *monitor.Viewer, *http.Request) (any, error){
-		"POST move-messages": a.moveMessages,
-		"POST requeue":       a.requeue,
-	} {
-		method, call, _ := strings.Cut(pattern, " ")
-		a.mux.HandleFunc(method+" /api/trine/v1/"+call, a.view(answer))
-	}
+	a.routeQueues()
 	a.routeTransactions()
 }
 

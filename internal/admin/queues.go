@@ -1,28 +1,41 @@
 package admin
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
-	"net/http"
+	"errors"
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/front/interop/sharing"
+	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
-	"trine/internal/util/uptime"
+	"trine/internal/service/operation"
 )
 
-// Requeued counts the messages that were set aside and are ready again. Repeat the request until it is 0.
-type Requeued struct {
-	Requeued int64 `json:"requeued"`
+func (a *Admin) routeQueues() {
+	a.Route(
+		httpjson.Change(httpjson.Spec{Pattern: "POST move-messages", Access: httpjson.AnyTag,
+			Summary: "Move ready messages to another queue, until that has reached its length limit"}, a.moveMessages),
+		httpjson.Change(httpjson.Spec{Pattern: "POST requeue", Access: httpjson.AnyTag,
+			Summary: "Make the messages ready again that a quorum queue has set aside"}, a.requeue))
 }
 
-func (a *Admin) requeue(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	var ask Named
-	if err := c.decodeChange(r, &ask); err != nil {
-		return nil, err
-	}
-	ask.Protocol = cmp.Or(ask.Protocol, "amqp")
-	o, err := c.named(r, v, ask.query())
+// QueueRef identifies a queue.
+type QueueRef struct {
+	Protocol sharing.Protocol `json:"protocol,omitempty" enum:"amqp,kafka,rocketmq" doc:"must be amqp, which is the default"`
+	VHost    string           `json:"vhost,omitempty" doc:"the virtual host (default /)"`
+	Name     string           `json:"name" required:"true"`
+}
+
+func (q QueueRef) ref() monitor.Ref {
+	return monitor.Ref{Protocol: cmp.Or(q.Protocol, "amqp"), VHost: q.VHost, Name: q.Name}
+}
+
+func (a *Admin) requeue(r *httpjson.Request, _ httpjson.None, q QueueRef) (*operation.Op[monitor.Requeued], error) {
+	c, v := a.viewer(r)
+	o, err := c.find(r.Context(), v, q.ref())
 	switch {
 	case err != nil:
 		return nil, err
@@ -31,71 +44,55 @@ func (a *Admin) requeue(c *side, v *monitor.Viewer, r *http.Request) (any, error
 	case a.queues == nil:
 		return nil, errNoQueues
 	}
-	n, err := a.queues.Requeue(r.Context(), by(v, r), o.VHost, o.Name)
-	return Requeued{n}, err
+	return a.queues.PlanRequeue(r.Context(), by(v, r.Request), o.VHost, o.Name)
 }
 
-// MoveMessages asks for what waits in one queue to be published to another one of the virtual host. Each is a
-// name, or has protocol, vhost and name.
+// MoveMessages is a request to move the ready messages of a queue.
 type MoveMessages struct {
-	VHost string `json:"vhost"`
-	From  aQueue `json:"from"`
-	To    aQueue `json:"to"`
+	VHost string    `json:"vhost,omitempty" doc:"the virtual host of both queues (default /)"`
+	From  QueueName `json:"from" required:"true" doc:"the source's name, or an object with protocol, vhost and name"`
+	To    QueueName `json:"to" required:"true" doc:"the destination, in the same form"`
 }
 
-type aQueue struct{ Named }
+// QueueName is a QueueRef that can also be a string in JSON.
+type QueueName struct{ QueueRef }
 
-// UnmarshalJSON takes a name alone, too.
-func (q *aQueue) UnmarshalJSON(b []byte) error {
-	if json.Unmarshal(b, &q.Name) == nil {
-		return nil
+// UnmarshalJSON implements json.Unmarshaler.
+func (q *QueueName) UnmarshalJSON(b []byte) error {
+	if json.Unmarshal(b, &q.Name) != nil {
+		return httpjson.DecodeChange(bytes.NewReader(b), &q.QueueRef)
 	}
-	return json.Unmarshal(b, &q.Named)
-}
-
-// Moved counts messages. Where some are left the answer came before all were moved: ask again.
-type Moved struct {
-	Moved int64 `json:"moved"`
-	Left  int64 `json:"left"`
-}
-
-// movesFor is how long one request moves messages.
-const movesFor = 7 * time.Second
-
-func (a *Admin) moveMessages(c *side, v *monitor.Viewer, r *http.Request) (any, error) {
-	var ask MoveMessages
-	if err := c.decodeChange(r, &ask); err != nil {
-		return nil, err
+	if q.Name == "" {
+		return errors.New("the name of a queue must not be empty")
 	}
-	var of [2]*monitor.Object
-	for i, q := range []*aQueue{&ask.From, &ask.To} {
-		q.Protocol = cmp.Or(q.Protocol, "amqp") // the API's default
-		q.VHost = cmp.Or(q.VHost, ask.VHost)
-		o, err := c.named(r, v, q.query())
-		if err != nil {
+	return nil
+}
+
+// moveTime is how long one request moves messages.
+const moveTime = 7 * time.Second
+
+func (a *Admin) moveMessages(r *httpjson.Request, _ httpjson.None, m MoveMessages) (*operation.Op[monitor.MovedMessages], error) {
+	c, v := a.viewer(r)
+	var ends [2]*monitor.Object
+	for i, q := range []QueueName{m.From, m.To} {
+		q.VHost = cmp.Or(q.VHost, m.VHost)
+		var err error
+		if ends[i], err = c.find(r.Context(), v, q.ref()); err != nil {
 			return nil, err
 		}
-		of[i] = o
 	}
-	from, to := of[0], of[1]
-	why := ""
+	from, to, why := ends[0], ends[1], ""
 	switch {
 	case from.Kind != "queue":
 		why = "the source must be a queue, not a " + from.Kind
 	case !to.Protocol.HasVHosts() || to.VHost != from.VHost:
 		why = "the destination must be a queue in the same virtual host"
-	case from == to:
+	case from.Name == to.Name:
 		why = "the source and the destination are the same queue"
-	}
-	if why != "" {
-		return nil, &core.Error{Op: "move messages", Name: from.Name, Kind: core.Invalid, Detail: why}
-	}
-	if a.queues == nil {
+	case a.queues == nil:
 		return nil, errNoQueues
+	default:
+		return a.queues.PlanMove(r.Context(), by(v, r.Request), from.VHost, from.Name, to.Name, moveTime)
 	}
-	moved, left, err := a.queues.Move(r.Context(), by(v, r), from.VHost, from.Name, to.Name, uptime.Now().Add(movesFor))
-	if err != nil && moved > 0 {
-		err = core.Fail("move messages", core.KindOf(err), "failed after moving %d messages: %v", moved, err)
-	}
-	return Moved{moved, left}, err
+	return nil, &core.Error{Op: "move messages", Name: from.Name, Kind: core.Invalid, Detail: why}
 }

@@ -135,9 +135,7 @@ func PutHashed(a Account) (core.Change, error) {
 // leaves what else is kept of it, so that its user still logs in by SCRAM and signs.
 func (s *Snapshot) PutHashed(a Account) (core.Change, error) {
 	old := s.users[a.Name]
-	// The password of the user that is there as installed is known, and each run salts it anew.
-	installed := old != nil && old.revision == 0 && a.Name == guestName && a.Hash.is(guestName)
-	if old == nil || !installed && !old.Hash.same(&a.Hash) {
+	if !s.HasCredentials(a.Name, a.Hash, nil) {
 		return PutHashed(a)
 	}
 	next := a.account()
@@ -161,7 +159,11 @@ func RemoveUser(name string) core.Change {
 // RemoveUsers gives the changes that remove users and all that was said of them, under whichever
 // protocol: who comes under the same name later is somebody else.
 func (s *Snapshot) RemoveUsers(names ...string) []core.Change {
-	gone := func(name string) bool { return slices.Contains(names, name) }
+	sorted := slices.Sorted(slices.Values(names))
+	gone := func(name string) bool {
+		_, found := slices.BinarySearch(sorted, name)
+		return found
+	}
 	cs := append(s.forbidden(func(user, _ string) bool { return gone(user) }), s.unruled(gone)...)
 	for _, name := range names {
 		cs = append(cs, RemoveUser(name))

@@ -59,7 +59,7 @@ func (item *Item) SetAll(from, to map[string]string) {
 func Assess(ctx context.Context, c front.Core, items ...*Item) {
 	ctx, cancel := context.WithTimeout(ctx, countTimeout)
 	defer cancel()
-	tolerance := toleranceOf(c.Cluster().Nodes())
+	tolerance := ToleranceOf(c.Cluster().Nodes())
 	var counters errgroup.Group
 	counters.SetLimit(Concurrency)
 	var mu sync.Mutex // guards Messages and Uncounted
@@ -95,8 +95,8 @@ func Assess(ctx context.Context, c front.Core, items ...*Item) {
 	_ = counters.Wait() // a failure is reported as Uncounted
 }
 
-// toleranceOf returns a function that tells how many node failures a healthy stream with a policy tolerates.
-func toleranceOf(nodes []core.NodeInfo) func(core.Policy) int {
+// ToleranceOf returns a function that tells how many node failures a healthy stream with a policy tolerates.
+func ToleranceOf(nodes []core.NodeInfo) func(core.Policy) int {
 	outlook, known := forecast.NewOutlook(nodes), map[core.Policy]int{}
 	storing, _ := reconcile.StorageNodes(nodes)
 	witness := slices.IndexFunc(nodes, func(n core.NodeInfo) bool { return n.Witness })

@@ -27,12 +27,23 @@ type Queues interface {
 	VHosts() []string
 	// Redelivered gives how many of a queue's messages are delivered again, a second.
 	Redelivered(ctx context.Context, vhost, queue string) float64
-	// Purge counts what it dropped: messages that no consumer has.
-	Purge(ctx context.Context, by User, vhost, queue string) (int64, error)
-	// Requeue makes a batch of the messages ready that the default delivery limit has set aside, and counts them.
-	Requeue(ctx context.Context, by User, vhost, queue string) (int64, error)
-	// Move moves what no consumer has to another queue of the virtual host. What is left after until stays.
-	Move(ctx context.Context, by User, vhost, from, to string, until time.Time) (moved, left int64, err error)
+	// PlanPurge plans the deletion of the messages that are not delivered to a consumer.
+	PlanPurge(ctx context.Context, by User, vhost, queue string) (*operation.Op[Purged], error)
+	// PlanRequeue plans to make a batch of the messages ready that the default delivery limit has set aside.
+	PlanRequeue(ctx context.Context, by User, vhost, queue string) (*operation.Op[Requeued], error)
+	// PlanMove plans to move the ready messages to another queue of the virtual host, for at most the given time.
+	PlanMove(ctx context.Context, by User, vhost, from, to string, limit time.Duration) (*operation.Op[MovedMessages], error)
+}
+
+// Requeued is the result of a requeue.
+type Requeued struct {
+	Requeued int64 `json:"requeued" doc:"the number of messages that are ready again, at most 4,096; repeat the request until it is 0"`
+}
+
+// MovedMessages is the result of a move of messages.
+type MovedMessages struct {
+	Moved int64 `json:"moved" doc:"the number of moved messages"`
+	Left  int64 `json:"left" doc:"the ready messages that remain in the source; repeat the request until it is 0"`
 }
 
 // User is the caller on whose behalf an operation runs, and the caller's connection.

@@ -5,16 +5,16 @@ import (
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
-	"trine/internal/protocol/rabbitmq/management"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/tests/support/nodes"
 )
 
 func limitTables() []table {
 	connections := row{setting: "max-connections", value: 1, probe: allowsOnlyOne(amqp.NotAllowed, openConnection)}
 	return []table{
-		limitTable("vhost-limits", management.VHostLimits, connections,
+		limitTable("vhost-limits", operations.VHostLimits, connections,
 			row{setting: "max-queues", value: 1, probe: allowsOnlyOne(amqp.PreconditionFailed, declareExclusiveQueue)}),
-		limitTable("user-limits", management.UserLimits, connections,
+		limitTable("user-limits", operations.UserLimits, connections,
 			row{setting: "max-channels", value: 1, probe: allowsOnlyOne(amqp.NotAllowed, openChannel)}),
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"trine/internal/protocol/rabbitmq/management"
+	"trine/internal/protocol/rabbitmq/operations"
 )
 
 const (
@@ -128,7 +128,7 @@ func (t target) tables(rows []row, inapplicable ...exemption) []table {
 				t.declare(o)
 			}}
 	}
-	keys, operatorKeys := management.PolicyKeys()
+	keys, operatorKeys := operations.PolicyKeys()
 	operatorRows := slices.DeleteFunc(slices.Clone(rows), func(r row) bool { return !slices.Contains(operatorKeys, r.setting) })
 	return []table{build("policy", "policies", keys, rows), build("operator-policy", "operator-policies", operatorKeys, operatorRows)}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topickey"
@@ -208,4 +209,46 @@ func (w *Writes) MayKey(r *Rights, x *topology.Exchange, key []byte, f *wire.Fie
 		err = r.mayWriteKey(t, x.Name, more[i])
 	}
 	return err
+}
+
+// MayForward checks the permissions for the dead letter or alternate exchange that argument names.
+func (r *Rights) MayForward(view *topology.View, typ auth.Type, name string, args wire.Table, argument string) error {
+	if err := r.MayAlso(typ, name, args, argument); err != nil {
+		return err
+	}
+	v, ok := args.Get(argument)
+	if !ok {
+		return nil
+	}
+	target, _ := v.Text()
+	var key *string
+	if v, ok := args.Get("x-dead-letter-routing-key"); ok && typ == auth.Queue {
+		text, _ := v.Text()
+		key = new(string(text))
+	}
+	return r.MayFeed(view.Exchange(r.VHost, string(target)), string(target), key)
+}
+
+// MayChangeBinding checks the permissions for adding or removing a binding. The default exchange can have none.
+func (r *Rights) MayChangeBinding(view *topology.View, source string, toQueue bool, destination, key string) error {
+	typ := auth.Queue
+	if !toQueue {
+		typ = auth.Exchange
+		if err := declare.NotDefault(destination); err != nil {
+			return err
+		}
+	}
+	if err := declare.NotDefault(source); err != nil {
+		return err
+	}
+	if err := r.May(Write, typ, destination); err != nil {
+		return err
+	}
+	if err := r.May(Read, auth.Exchange, source); err != nil {
+		return err
+	}
+	if x := view.Exchange(r.VHost, source); x != nil {
+		return r.MayBind(x, key)
+	}
+	return nil
 }

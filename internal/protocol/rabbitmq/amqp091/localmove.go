@@ -105,7 +105,7 @@ func (d *LocalConn) awaitRoom(ctx context.Context, queue string, until time.Time
 }
 
 func destinationFull(queue string) error {
-	return &core.Error{Op: "move messages", Name: queue, Kind: core.Refused,
+	return &core.Error{Op: "move messages", Name: queue, Kind: core.Full,
 		Detail: "the destination queue has reached its length limit; the other messages remain in the source"}
 }
 
@@ -134,7 +134,7 @@ func (d *LocalConn) moveBatch(ctx context.Context, from, to string, ms []LocalMe
 	}
 	done, err := d.settle(ctx, from, ms, confirmations)
 	if err == nil && done < fitting {
-		err = &core.Error{Op: "move messages", Name: to, Kind: core.Refused, Detail: "the destination queue rejected a message"}
+		err = &core.Error{Op: "move messages", Name: to, Kind: core.Full, Detail: "the destination queue rejected a message"}
 	}
 	return done, err
 }

@@ -61,6 +61,11 @@ func (u URI) AsLocal() URI {
 	return local
 }
 
+// SameVHost reports whether two URIs name the same virtual host at the same address.
+func (u URI) SameVHost(other URI) bool {
+	return u.VHost == other.VHost && u.host == other.host && (u.Local() || u.port == other.port)
+}
+
 // HasLogin reports whether u contains a username.
 func (u URI) HasLogin() bool { return u.login != nil }
 

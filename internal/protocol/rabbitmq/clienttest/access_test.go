@@ -13,7 +13,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
-	"trine/internal/protocol/rabbitmq/management"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/service/auth"
 )
 
@@ -134,7 +134,10 @@ func TestConsumersEndWithTheRightToRead(t *testing.T) {
 	}
 	for _, o := range []map[string]any{{"password": "secret", "tags": ""}, {"password_hash": "", "tags": ""}} {
 		for _, imported := range []bool{false, true} {
-			put(management.User(g.Snapshot(), "ann", o, imported))
+			u, err := operations.DecodeUser("ann", o, auth.Algorithms[0])
+			ok(t, err)
+			u.RemovePassword = !imported && u.Password == ""
+			put(u.Change(g.Snapshot()))
 			if a, there := g.Account("ann"); !there || !a.Disabled {
 				t.Errorf("who is put again as %v is enabled", o)
 			}

@@ -9,6 +9,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -17,26 +18,16 @@ func TestDeletionProtectionKeepsTheOtherFieldsOfAVirtualHost(t *testing.T) {
 	s.want(201, "PUT", "vhosts/shop", object{"description": "orders", "tags": "a"})
 	for _, path := range []string{"vhosts/shop", "vhosts/%2F"} {
 		want := s.get(path).(object)["metadata"].(object)
-		want[protectedKey] = true
+		want[operations.ProtectedKey] = true
 		s.want(204, "POST", path+"/deletion/protection", nil)
 		s.want(412, "DELETE", path, nil)
 		got := s.get(path).(object)
-		if !reflect.DeepEqual(got["metadata"], want) || got[protectedKey] != true {
+		if !reflect.DeepEqual(got["metadata"], want) || got[operations.ProtectedKey] != true {
 			t.Errorf("%s is %v, want it protected with the metadata %v", path, got, want)
 		}
 		s.want(204, "DELETE", path+"/deletion/protection", nil)
 		s.want(204, "DELETE", path, nil)
 		s.want(404, "POST", path+"/deletion/protection", nil)
-	}
-}
-
-func TestRemovalOfTheProtectionIsAudited(t *testing.T) {
-	effect := &topology.Effect{Kind: topology.VHostObject, Name: "shop", Existed: true}
-	for old, want := range map[string]string{`{}`: "", `{"protected_from_deletion":true}`: "false"} {
-		got := definitionRecords(effect, []byte(old))[0].Details[protectedKey]
-		if got != want {
-			t.Errorf("after %s, the record has the value %q, want %q", old, got, want)
-		}
 	}
 }
 

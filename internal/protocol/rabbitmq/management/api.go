@@ -5,25 +5,25 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	"trine/internal/core"
+	"trine/internal/core/forecast"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/model/login"
-	"trine/internal/protocol/rabbitmq/transfer"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
 	"trine/internal/util/uptime"
 )
-
-// answerMax is how long a request waits for the cluster.
-const answerMax = 10 * time.Second
-
-// inspectMax is how long a request waits for a queue's counts, unless slowQueueWait applies.
-const inspectMax = time.Second
 
 // bodyMax bounds what a request may send.
 const bodyMax = 1 << 20
@@ -42,22 +42,19 @@ type Options struct {
 	// DisconnectUser closes a user's connections of the protocols that this API does not list. It is optional.
 	DisconnectUser func(ctx context.Context, caller auth.Principal, name, reason string) error
 
-	Activity func() uint64 // see background.NewWindow; nil: imports do not give way to clients
-
-	HasBucket bool // policies may enable tiered storage
-
-	Transfers *transfer.Supervisor // runs shovels and federation links; nil: none are listed
-	Autostart bool                 // Import starts the transfers that it defines
+	Operations *operations.Service // nil: one without transfers or a bucket
 
 	// StreamAddress returns the address on which one of this node's stream listeners is open, or "". The metadata has
 	// only the advertised address, also if the port was in use. It is optional.
 	StreamAddress func(key string) string
 }
 
-// Server answers requests, and takes samples of what is counted until it is closed.
-type Server = server
+type object = apijson.Object
 
-type server struct {
+// Server serves the API, and samples the counters until it is closed. The handlers belong to one type for each subject.
+type Server struct {
+	ops     *operations.Service
+	table   []route
 	f       *amqp091.Front
 	o       Options
 	log     *slog.Logger
@@ -76,14 +73,6 @@ type emptyResponse struct {
 	location string // optional
 }
 
-// putResult returns the result of a PUT request: err, or 201 for a new object and 204 for one that existed.
-func putResult(existed bool, err error) (any, error) {
-	if err != nil || existed {
-		return nil, err
-	}
-	return emptyResponse{status: http.StatusCreated}, nil
-}
-
 // New makes the handler; it wants the paths below /api/.
 func New(f *amqp091.Front, o Options) *Server {
 	if o.Log == nil {
@@ -92,14 +81,21 @@ func New(f *amqp091.Front, o Options) *Server {
 	if o.Short == nil {
 		o.Short = func() bool { return false }
 	}
-	s := &server{f: f, o: o, log: o.Log, sampler: newSampler(f), others: auth.NewNodes(f.Core().Cluster(), o.Call),
+	if o.Operations == nil {
+		o.Operations = &operations.Service{Front: f, Log: o.Log}
+	}
+	s := &Server{f: f, ops: o.Operations, o: o, log: o.Log, sampler: newSampler(f), others: auth.NewNodes(f.Core().Cluster(), o.Call),
 		since: uptime.Now(), build: build()}
 	s.lengths.queues = map[core.StreamID]*lengthSeries{}
+	s.table = slices.Concat(overviewAPI{s}.routes(), nodeAPI{s}.routes(), connectionAPI{s}.routes(), exchangeAPI{s}.routes(), queueAPI{s}.routes(),
+		bindingAPI{s}.routes(), policyAPI{s}.routes(), parameterAPI{s}.routes(), healthAPI{s}.routes(), featureAPI{s}.routes(),
+		userAPI{s}.routes(), permissionAPI{s}.routes(), vhostAPI{s}.routes(), limitAPI{s}.routes(), definitionAPI{s}.routes(),
+		transferAPI{s}.shovelRoutes(), transferAPI{s}.federationRoutes(), streamAPI{s}.routes(), replicaAPI{s}.routes(), loginAPI{s}.routes())
 	return s
 }
 
 // Close ends what the server does by itself.
-func (s *server) Close() {
+func (s *Server) Close() {
 	s.sampler.stop()
 	s.others.Close()
 }
@@ -112,14 +108,25 @@ func build() string {
 	return "Trine"
 }
 
-func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func answer(w http.ResponseWriter, status int, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-cache")
+	w.WriteHeader(status)
+	if list, ok := v.([]object); ok && len(list) > 0 {
+		writeList(w, list)
+		return
+	}
+	_ = json.NewEncoder(w).Encode(v) // a client that is gone is nobody's trouble
+}
+
+func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.peer(w, r) {
 		return
 	}
 	r.Body = httpjson.LimitBody(w, r, bodyMaxOf(r))
 	v, err := s.serve(r)
 	if err != nil {
-		writeError(w, s.explainTimeout(err))
+		writeError(w, r, s.explainTimeout(err))
 		return
 	}
 	switch v := v.(type) {
@@ -138,33 +145,48 @@ func (s *server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func writeError(w http.ResponseWriter, err error) {
-	var t *trouble
+// explainTimeout adds the cause to a timeout if this node has lost the majority. It returns other errors unchanged.
+func (s *Server) explainTimeout(err error) error {
+	if err == error(apijson.ErrTimeout) && front.LacksMajority(front.SelfIn(s.ops.Cluster().Nodes())) {
+		return apijson.Unavailable("timed out waiting for the cluster: this node cannot reach a majority of the nodes; run trine status")
+	}
+	return err
+}
+
+// writeError sends RabbitMQ's response for an error. It adds Trine's fields if the request uses Trine's extensions, or if
+// it has changed something.
+func writeError(w http.ResponseWriter, r *http.Request, err error) {
+	var t *apijson.Error
 	switch {
 	case errors.As(err, &t):
 		auth.ExplainTokenDenial(w.Header(), err)
 	case core.KindOf(err) == core.NotWritable:
-		t = called(http.StatusConflict, "conflict", err.Error())
+		t = apijson.NewError(http.StatusConflict, "conflict", err.Error())
 	default:
-		t = called(http.StatusInternalServerError, "internal_server_error", err.Error())
+		t = apijson.NewError(http.StatusInternalServerError, "internal_server_error", err.Error())
 	}
-	if t.Body != nil {
-		answer(w, t.Status, t.Body)
+	if t.Body == nil {
+		if t.Status == http.StatusUnauthorized {
+			w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
+		}
+		w.WriteHeader(t.Status)
 		return
 	}
-	if t.Status == http.StatusUnauthorized {
-		w.Header().Set("WWW-Authenticate", `Basic realm="RabbitMQ Management"`)
+	body, q := maps.Clone(t.Body), r.URL.Query()
+	partial, isPartial := errors.AsType[*operation.PartialError](err)
+	if isPartial {
+		body["done"] = partial.Done
 	}
-	w.WriteHeader(t.Status)
+	if isPartial || q.Has("dry_run") || q.Has("confirm") || q.Has("mode") || r.Header.Get(auth.ConsoleHeader) != "" {
+		kind, message := apijson.Describe(err)
+		if body["kind"] = kind.String(); message != t.Reason() {
+			body["message"] = message
+		}
+	}
+	answer(w, t.Status, body)
 }
 
-func answer(w http.ResponseWriter, status int, v any) {
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-cache")
-	w.WriteHeader(status)
-	if list, ok := v.([]object); ok && len(list) > 0 {
-		writeList(w, list)
-		return
-	}
-	_ = json.NewEncoder(w).Encode(v) // a client that is gone is nobody's trouble
+// outlook judges queues by the nodes as they are now.
+func (s *Server) outlook() *forecast.Outlook {
+	return forecast.NewOutlook(s.f.Core().Cluster().Nodes())
 }

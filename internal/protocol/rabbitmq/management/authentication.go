@@ -5,14 +5,20 @@ import (
 	"encoding/base64"
 	"slices"
 
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/model/login"
 	"trine/internal/service/auth"
 )
 
-var authRoutes = []route{
-	{"GET", "auth/attempts/*", monitors, false, (*server).loginAttempts},
-	{"GET", "auth/hash_password/*", administrators, false, (*server).hashPassword}, // see auth.RedactPath
+// loginAPI has the handlers for login attempts and password hashes.
+type loginAPI struct{ *Server }
+
+func (s loginAPI) routes() []route {
+	return []route{
+		{"GET", "auth/attempts/*", monitors, false, s.loginAttempts},
+		{"GET", "auth/hash_password/*", administrators, false, s.hashPassword}, // see auth.RedactPath
+	}
 }
 
 // loginCounts are a node's login attempts with one protocol since it started.
@@ -23,7 +29,7 @@ type loginCounts struct {
 	Succeeded uint64 `json:"auth_attempts_succeeded"`
 }
 
-func (s *server) ownLogins() (all []loginCounts) {
+func (s loginAPI) ownLogins() (all []loginCounts) {
 	add := func(protocol string, counters ...*login.Counter) {
 		sum := loginCounts{Protocol: protocol}
 		for _, c := range counters {
@@ -43,20 +49,20 @@ func (s *server) ownLogins() (all []loginCounts) {
 	return all
 }
 
-func (s *server) loginAttempts(c *call) (any, error) {
-	n := s.nodeNamed(c.arg(2))
+func (s loginAPI) loginAttempts(c *call) (any, error) {
+	n := s.ops.NodeNamed(c.arg(2))
 	if n == nil {
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	}
 	for _, p := range s.gather(c, "logins") {
 		if p.Node == n.Node && p.Logins != nil {
 			return slices.DeleteFunc(p.Logins, func(l loginCounts) bool { return l.Total == 0 }), nil
 		}
 	}
-	return nil, unavailable("node " + c.arg(2) + " is unreachable, does not serve AMQP, or runs a release that does not count logins")
+	return nil, apijson.Unavailable("node " + c.arg(2) + " is unreachable, does not serve AMQP, or runs a release that does not count logins")
 }
 
-func (s *server) hashPassword(c *call) (any, error) {
+func (s loginAPI) hashPassword(c *call) (any, error) {
 	hash, err := auth.HashOf(c.arg(2), rand.Reader)
 	if err != nil {
 		return nil, err

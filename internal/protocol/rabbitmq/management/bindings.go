@@ -9,21 +9,29 @@ import (
 	"slices"
 	"strings"
 
+	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/interop"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 )
 
-// bindingRoutes are the paths of this file.
-var bindingRoutes = []route{
-	{"GET", "bindings", managers, false, (*server).bindings},
-	{"GET", "bindings/*", managers, true, (*server).bindings},
-	{"GET", "bindings/*/e/*/*/*", managers, true, (*server).bindings},
-	{"POST", "bindings/*/e/*/*/*", managers, true, (*server).bind},
-	{"GET", "bindings/*/e/*/*/*/*", managers, true, (*server).binding},
-	{"DELETE", "bindings/*/e/*/*/*/*", managers, true, (*server).unbind},
-	{"GET", "exchanges/*/*/bindings/source", managers, true, (*server).bindings},
-	{"GET", "exchanges/*/*/bindings/destination", managers, true, (*server).bindings},
-	{"GET", "queues/*/*/bindings", managers, true, (*server).bindings},
+// bindingAPI has the handlers for bindings.
+type bindingAPI struct{ *Server }
+
+func (s bindingAPI) routes() []route {
+	return []route{
+		{"GET", "bindings", managers, false, s.bindings},
+		{"GET", "bindings/*", managers, true, s.bindings},
+		{"GET", "bindings/*/e/*/*/*", managers, true, s.bindings},
+		{"POST", "bindings/*/e/*/*/*", managers, true, change(s.Server, s.bind)},
+		{"GET", "bindings/*/e/*/*/*/*", managers, true, s.binding},
+		{"DELETE", "bindings/*/e/*/*/*/*", managers, true, change(s.Server, s.unbind)},
+		{"GET", "exchanges/*/*/bindings/source", managers, true, s.bindings},
+		{"GET", "exchanges/*/*/bindings/destination", managers, true, s.bindings},
+		{"GET", "queues/*/*/bindings", managers, true, s.bindings},
+	}
 }
 
 // propertiesKey names a binding among those between the same two ends: its routing
@@ -41,18 +49,8 @@ func propertiesKey(key string, args wire.Table) string {
 	return quoted + "~" + base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint64(nil, h.Sum64()))
 }
 
-func binding(b *topology.BindingInfo) object {
-	kind := "exchange"
-	if b.ToQueue {
-		kind = "queue"
-	}
-	return object{"source": b.Source, "vhost": b.VHost, "destination": b.Destination,
-		"destination_type": kind, "routing_key": b.Key, "arguments": b.Arguments,
-		"properties_key": propertiesKey(b.Key, b.Table)}
-}
-
 // implicit are the bindings that every queue has to the default exchange.
-func (s *server) implicit(host string) []topology.BindingInfo {
+func (s bindingAPI) implicit(host string) []topology.BindingInfo {
 	var all []topology.BindingInfo
 	for _, q := range s.f.View().Queues(host) {
 		all = append(all, topology.BindingInfo{VHost: q.VHost, Destination: q.Name, Key: q.Name,
@@ -63,7 +61,7 @@ func (s *server) implicit(host string) []topology.BindingInfo {
 
 // bound returns the bindings that a path selects. As in RabbitMQ, a missing queue or exchange has none, but that is
 // certain only with current metadata.
-func (s *server) bound(c *call) ([]topology.BindingInfo, error) {
+func (s bindingAPI) bound(c *call) ([]topology.BindingInfo, error) {
 	all := append(s.implicit(c.arg(1)), slices.DeleteFunc(s.f.View().Bindings(c.arg(1)), toMQTTRelay)...)
 	keep := func(topology.BindingInfo) bool { return true }
 	a, z := exchangeName(c.arg(3)), c.arg(5)
@@ -74,13 +72,13 @@ func (s *server) bound(c *call) ([]topology.BindingInfo, error) {
 		}
 	case c.path[0] == "queues":
 		if s.f.View().Queue(c.arg(1), c.arg(2)) == nil && !c.synced {
-			return nil, errNone
+			return nil, apijson.ErrNotFound
 		}
 		keep = func(b topology.BindingInfo) bool { return b.ToQueue && b.Destination == c.arg(2) }
 	case c.path[0] == "exchanges":
 		x := exchangeName(c.arg(2))
 		if s.f.View().Exchange(c.arg(1), x) == nil && !c.synced {
-			return nil, errNone
+			return nil, apijson.ErrNotFound
 		}
 		keep = func(b topology.BindingInfo) bool { return b.Source == x }
 		if last == "destination" {
@@ -92,12 +90,12 @@ func (s *server) bound(c *call) ([]topology.BindingInfo, error) {
 		z = exchangeName(z)
 		keep = func(b topology.BindingInfo) bool { return b.Source == a && !b.ToQueue && b.Destination == z }
 	default:
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	}
 	return slices.DeleteFunc(all, func(b topology.BindingInfo) bool { return !keep(b) }), nil
 }
 
-func (s *server) bindings(c *call) (any, error) {
+func (s bindingAPI) bindings(c *call) (any, error) {
 	l, err := c.paged()
 	if err != nil {
 		return nil, err
@@ -115,7 +113,7 @@ func (s *server) bindings(c *call) (any, error) {
 }
 
 // named gives the one binding that a path names.
-func (s *server) named(c *call) (*topology.BindingInfo, error) {
+func (s bindingAPI) named(c *call) (*topology.BindingInfo, error) {
 	bs, err := s.bound(c)
 	if err != nil {
 		return nil, err
@@ -130,10 +128,10 @@ func (s *server) named(c *call) (*topology.BindingInfo, error) {
 			return &bs[i], nil
 		}
 	}
-	return nil, errNone
+	return nil, apijson.ErrNotFound
 }
 
-func (s *server) binding(c *call) (any, error) {
+func (s bindingAPI) binding(c *call) (any, error) {
 	b, err := s.named(c)
 	if err != nil {
 		return nil, err
@@ -141,46 +139,40 @@ func (s *server) binding(c *call) (any, error) {
 	return binding(b), nil
 }
 
-// bind makes a binding, and says where it stands.
-func (s *server) bind(c *call) (any, error) {
-	b, err := c.body()
-	if err != nil {
-		return nil, err
-	}
-	args, err := table(b["arguments"])
-	if err != nil {
-		return nil, err
-	}
-	key := text(b, "routing_key")
-	if len(key) > wire.ShortMax {
-		return nil, bad("routing key is too long")
-	}
-	var m wire.Method
-	switch c.arg(4) {
-	case "q":
-		m = &wire.QueueBind{Queue: c.arg(5), Exchange: exchangeName(c.arg(3)), RoutingKey: key, Arguments: args}
-	case "e":
-		m = &wire.ExchangeBind{Destination: exchangeName(c.arg(5)), Source: exchangeName(c.arg(3)),
-			RoutingKey: key, Arguments: args}
-	default:
-		return nil, errNone
-	}
-	if err := s.direct(c, m); err != nil {
-		return nil, err
-	}
-	return emptyResponse{http.StatusCreated, url.PathEscape(c.arg(5)) + "/" + url.QueryEscape(propertiesKey(key, args))}, nil
+// toMQTTRelay reports whether a binding belongs to a node's internal queue for QoS 0 messages, which lists omit.
+func toMQTTRelay(b topology.BindingInfo) bool {
+	return b.ToQueue && strings.HasPrefix(b.Destination, interop.MQTTRelayPrefix)
 }
 
-func (s *server) unbind(c *call) (any, error) {
-	b, err := s.named(c)
+func binding(b *topology.BindingInfo) object {
+	o := operations.EncodeBinding(b)
+	o["properties_key"] = propertiesKey(b.Key, b.Table)
+	return o
+}
+
+func (s bindingAPI) bind(c *call, _ noQuery) (*operations.Op, error) {
+	o, err := c.body()
 	if err != nil {
 		return nil, err
 	}
-	var m wire.Method = &wire.ExchangeUnbind{Destination: b.Destination, Source: b.Source,
-		RoutingKey: b.Key, Arguments: b.Table}
-	if b.ToQueue {
-		m = &wire.QueueUnbind{Queue: b.Destination, Exchange: b.Source, RoutingKey: b.Key,
-			Arguments: b.Table}
+	toQueue, destination := c.arg(4) == "q", c.arg(5)
+	if c.arg(4) == "e" {
+		destination = exchangeName(destination)
+	} else if !toQueue {
+		return nil, apijson.ErrNotFound
 	}
-	return nil, s.direct(c, m)
+	b, err := operations.DecodeBinding(c.arg(1), exchangeName(c.arg(3)), destination, toQueue, o)
+	if err != nil {
+		return nil, err
+	}
+	c.respondWith(http.StatusCreated, url.PathEscape(c.arg(5))+"/"+url.QueryEscape(propertiesKey(b.Key, b.Arguments)))
+	return operations.Bind(c.Context(), c.session, b)
+}
+
+func (s bindingAPI) unbind(c *call, _ noQuery) (*operations.Op, error) {
+	b, err := s.named(c)
+	if err != nil {
+		return nil, apijson.ErrNotFound.Explain(core.NotExist, "binding from exchange %q to %q not found", c.arg(3), c.arg(5))
+	}
+	return operations.Unbind(c.Context(), c.session, operations.BindingOf(b))
 }

@@ -13,6 +13,7 @@ import (
 
 	"trine/internal/front/interop"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/apijson"
 	amqpinterop "trine/internal/protocol/rabbitmq/interop"
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -85,7 +86,7 @@ func (e *publishEncoder) parse(attributes []byte) error {
 		o["headers"] = decodeBinary(a.Headers)
 	}
 	if e.properties, err = fieldsOf(o); err != nil {
-		var t *trouble
+		var t *apijson.Error
 		if errors.As(err, &t) {
 			err = errors.New("invalid headers or properties: " + t.Reason())
 		}

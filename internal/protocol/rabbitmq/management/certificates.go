@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/util/textfile"
 )
@@ -25,14 +26,14 @@ var unitDays = map[string]int{"days": 1, "weeks": 7, "months": 30, "years": 365}
 const unitsMax = 10_000
 
 // certificates tells of listeners whose certificates end within some time, or have ended.
-func (s *server) certificates(c *call) (any, error) {
+func (s healthAPI) certificates(c *call) (any, error) {
 	n, err := strconv.Atoi(c.arg(3))
 	if err != nil || n < 0 {
-		return nil, bad("Invalid expiration period: " + c.arg(3))
+		return nil, apijson.Bad("Invalid expiration period: " + c.arg(3))
 	}
 	days := unitDays[c.arg(4)]
 	if days == 0 {
-		return nil, bad("Time unit not recognised. Use: days, weeks, months, years.")
+		return nil, apijson.Bad("Time unit not recognised. Use: days, weeks, months, years.")
 	}
 	by := time.Now().AddDate(0, 0, min(n, unitsMax)*days)
 	expired, node := []object{}, topology.NodeName(s.f.Core().Self().Node)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 )
@@ -34,7 +35,7 @@ func TestConcurrentChangesOfOneObjectAreAllApplied(t *testing.T) {
 		s.want(204, "POST", "vhosts/"+name+"/deletion/protection", nil)
 		requests.Wait()
 		s.core.Idle()
-		if a, _ := s.api.known().Account(name); len(a.Tags) != 0 || len(a.Limits) != 2 || !s.api.known().Knows(name, "new") {
+		if a, _ := s.api.ops.Users().Account(name); len(a.Tags) != 0 || len(a.Limits) != 2 || !s.api.ops.Users().Knows(name, "new") {
 			t.Errorf("got %+v, want no tags, two limits and the new password", a)
 		}
 		if h, _ := s.api.f.View().Host(name); !h.Protected || h.Description != "new" || len(h.Limits) != 2 {
@@ -50,13 +51,13 @@ func TestConcurrentImportsKeepEachOthersSettings(t *testing.T) {
 		for _, definitions := range []map[string][]object{
 			{"users": {{"name": name, "limits": object{"max-channels": 1}}}},
 			{"users": {{"name": name}, {"name": name, "password": "new"}}},
-			{"vhosts": {{"name": name, protectedKey: true}}},
+			{"vhosts": {{"name": name, operations.ProtectedKey: true}}},
 			{"vhosts": {{"name": name}, {"name": name, "default_queue_type": "quorum"}}},
 		} {
 			requests.Go(func() { s.want(204, "POST", "definitions", definitions) })
 		}
 		requests.Wait()
-		if a, _ := s.api.known().Account(name); len(a.Limits) != 1 {
+		if a, _ := s.api.ops.Users().Account(name); len(a.Limits) != 1 {
 			t.Errorf("user %s has limits %v, want one", name, a.Limits)
 		}
 		if h, _ := s.api.f.View().Host(name); !h.Protected || h.QueueType != "quorum" {

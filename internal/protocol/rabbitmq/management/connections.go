@@ -3,34 +3,42 @@ package management
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
+	"trine/internal/service/operation"
 )
 
-// connectionRoutes are the paths of this file.
-var connectionRoutes = []route{
-	{"GET", "connections", managers, false, (*server).connections},
-	{"GET", "connections/*", managers, false, (*server).connection},
-	{"DELETE", "connections/*", managers, false, (*server).closeConnection},
-	{"GET", "connections/*/channels", managers, false, (*server).channels},
-	{"GET", "connections/*/sessions", managers, false, (*server).sessions},
-	{"GET", "connections/username/*", managers, false, (*server).connectionsOf},
-	{"DELETE", "connections/username/*", managers, false, (*server).closeConnectionsOf},
-	{"GET", "vhosts/*/connections", managers, true, (*server).connections},
-	{"GET", "vhosts/*/channels", managers, true, (*server).channels},
-	{"GET", "channels", managers, false, (*server).channels},
-	{"GET", "channels/*", managers, false, (*server).channel},
-	{"GET", "consumers", managers, false, (*server).consumers},
-	{"GET", "consumers/*", managers, true, (*server).consumers},
+// connectionAPI has the handlers for connections, channels and consumers.
+type connectionAPI struct{ *Server }
+
+func (s connectionAPI) routes() []route {
+	return []route{
+		{"GET", "connections", managers, false, s.connections},
+		{"GET", "connections/*", managers, false, s.connection},
+		{"DELETE", "connections/*", managers, false, change(s.Server, s.closeConnection)},
+		{"GET", "connections/*/channels", managers, false, s.channels},
+		{"GET", "connections/*/sessions", managers, false, s.sessions},
+		{"GET", "connections/username/*", managers, false, s.connectionsOf},
+		{"DELETE", "connections/username/*", managers, false, change(s.Server, s.closeConnectionsOf)},
+		{"GET", "vhosts/*/connections", managers, true, s.connections},
+		{"GET", "vhosts/*/channels", managers, true, s.channels},
+		{"GET", "channels", managers, false, s.channels},
+		{"GET", "channels/*", managers, false, s.channel},
+		{"GET", "consumers", managers, false, s.consumers},
+		{"GET", "consumers/*", managers, true, s.consumers},
+	}
 }
 
-func (s *server) ownConnections() []object {
+func (s connectionAPI) ownConnections() []object {
 	all := []object{}
 	node := topology.NodeName(s.f.Core().Self().Node)
 	for _, i := range s.f.Connections() {
@@ -80,11 +88,11 @@ func (c *call) owns(o object) bool {
 
 // userOf returns the backend and the name of the user of a connection or channel.
 func userOf(o object) (backend, user string) {
-	return auth.BackendOf(text(o, "auth_backend"), o["oauth"] == true), text(o, "user")
+	return auth.BackendOf(apijson.Text(o, "auth_backend"), o["oauth"] == true), apijson.Text(o, "user")
 }
 
 // userConnections returns the connections of the users that a name selects.
-func (s *server) userConnections(c *call, name string) []object {
+func (s connectionAPI) userConnections(c *call, name string) []object {
 	return slices.DeleteFunc(s.allConnections(c), func(o object) bool {
 		backend, user := userOf(o)
 		return !auth.NameMatches(name, backend, user)
@@ -96,7 +104,7 @@ func connectionDetails(i *model.ConnectionInfo) object {
 	return object{"name": i.Name, "peer_host": i.PeerHost, "peer_port": i.PeerPort}
 }
 
-func (s *server) ownChannels(samples bool) []object {
+func (s connectionAPI) ownChannels(samples bool) []object {
 	all := []object{}
 	node := topology.NodeName(s.f.Core().Self().Node)
 	for _, i := range s.f.Channels() {
@@ -119,7 +127,7 @@ func (s *server) ownChannels(samples bool) []object {
 	return all
 }
 
-func (s *server) ownConsumers() []object {
+func (s connectionAPI) ownConsumers() []object {
 	all := []object{}
 	node := topology.NodeName(s.f.Core().Self().Node)
 	for _, i := range s.f.Consumers() {
@@ -150,7 +158,7 @@ func setActivity(consumer object, single, active bool) {
 	consumer["active"], consumer["activity_status"] = active, status
 }
 
-func (s *server) ownSessions(connection string) (all []any) {
+func (s connectionAPI) ownSessions(connection string) (all []any) {
 	for _, i := range s.f.Sessions(connection) {
 		all = append(all, i.Session)
 	}
@@ -158,13 +166,13 @@ func (s *server) ownSessions(connection string) (all []any) {
 }
 
 // sessions lists the sessions of an AMQP 1.0 connection, with their links.
-func (s *server) sessions(c *call) (any, error) {
+func (s connectionAPI) sessions(c *call) (any, error) {
 	found := with(s.allConnections(c), "name", c.arg(1))
 	if len(found) == 0 {
 		return nil, c.notFound()
 	}
 	if found[0]["protocol"] != model.AMQP10.String() {
-		return nil, bad("connection does not use AMQP 1.0")
+		return nil, apijson.Bad("connection does not use AMQP 1.0")
 	}
 	all := []any{}
 	for _, p := range s.gather(c, wantSessions+c.arg(1)) {
@@ -177,7 +185,7 @@ func (s *server) sessions(c *call) (any, error) {
 
 // seen keeps what the user may see: monitors all, others what is their own, in
 // virtual hosts that they may enter.
-func (s *server) seen(c *call, all []object) []object {
+func (s connectionAPI) seen(c *call, all []object) []object {
 	if c.is(monitors) {
 		return all
 	}
@@ -187,7 +195,7 @@ func (s *server) seen(c *call, all []object) []object {
 	})
 }
 
-func (s *server) allConnections(c *call) []object {
+func (s connectionAPI) allConnections(c *call) []object {
 	all := []object{}
 	for _, p := range s.gather(c, "connections") {
 		all = append(all, p.Connections...)
@@ -211,7 +219,7 @@ func with(all []object, key, value string) []object {
 	return slices.DeleteFunc(all, func(o object) bool { return o[key] != value })
 }
 
-func (s *server) connections(c *call) (any, error) {
+func (s connectionAPI) connections(c *call) (any, error) {
 	l, err := c.paged()
 	if err != nil {
 		return nil, err
@@ -223,19 +231,19 @@ func (s *server) connections(c *call) (any, error) {
 	return l.reply(all, nil, nil)
 }
 
-func (s *server) connection(c *call) (any, error) {
+func (s connectionAPI) connection(c *call) (any, error) {
 	return c.first(with(s.allConnections(c), "name", c.arg(1)))
 }
 
 // one gives the only one, or says that there is none.
 func one(all []object) (any, error) {
 	if len(all) == 0 {
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	}
 	return all[0], nil
 }
 
-func (s *server) connectionsOf(c *call) (any, error) {
+func (s connectionAPI) connectionsOf(c *call) (any, error) {
 	all := []object{}
 	for _, o := range s.userConnections(c, c.arg(2)) {
 		all = append(all, object{"name": o["name"], "node": o["node"], "user": o["user"],
@@ -244,61 +252,25 @@ func (s *server) connectionsOf(c *call) (any, error) {
 	return all, nil
 }
 
-func (s *server) closeConnection(c *call) (any, error) {
-	all := with(s.allConnections(c), "name", c.arg(1))
-	if len(all) == 0 {
-		return nil, c.notFound()
-	}
-	return nil, s.close(c, all)
-}
-
-func (s *server) closeConnectionsOf(c *call) (any, error) {
-	if err := s.close(c, s.userConnections(c, c.arg(2))); err != nil {
-		return nil, err
-	}
-	if s.o.DisconnectUser != nil {
-		if err := s.o.DisconnectUser(c.Context(), c.Principal, c.arg(2), c.closeReason()); err != nil {
-			return nil, unavailable(err.Error())
-		}
-	}
-	return nil, c.incomplete()
-}
-
 func (c *call) closeReason() string {
 	return cmp.Or(c.Header.Get("X-Reason"), "Closed via management plugin")
 }
 
-// close ends connections, each on its node. Who does not administer may end their own.
-func (s *server) close(c *call, all []object) error {
-	reason := c.closeReason()
-	for _, o := range all {
-		if !c.is(administrators) && !c.owns(o) {
-			return called(http.StatusUnauthorized, "not_authorised", "User not authorised to access object")
-		}
-		name, _ := o["name"].(string)
-		node, _ := o["node"].(string)
-		if err := s.closeOn(c.Context(), node, name, reason); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *server) closeOn(ctx context.Context, node, name, reason string) error {
-	switch n := s.nodeNamed(node); {
+func (s connectionAPI) closeOn(ctx context.Context, node, name, reason string) error {
+	switch n := s.ops.NodeNamed(node); {
 	case n == nil:
 	case n.Self:
 		s.f.CloseConnection(name, reason)
 	default:
 		q := url.Values{"name": {name}, "reason": {reason}}
 		if _, err := s.others.Ask(ctx, *n, http.MethodPost, closePath+"?"+q.Encode()); err != nil {
-			return unavailable(err.Error())
+			return apijson.Unavailable(err.Error())
 		}
 	}
 	return nil
 }
 
-func (s *server) allChannels(c *call) []object {
+func (s connectionAPI) allChannels(c *call) []object {
 	all := []object{}
 	for _, p := range s.gather(c, "channels") {
 		all = append(all, p.Channels...)
@@ -307,7 +279,7 @@ func (s *server) allChannels(c *call) []object {
 	return s.seen(c, all)
 }
 
-func (s *server) channels(c *call) (any, error) {
+func (s connectionAPI) channels(c *call) (any, error) {
 	l, err := c.paged()
 	if err != nil {
 		return nil, err
@@ -326,7 +298,7 @@ func (s *server) channels(c *call) (any, error) {
 	return l.reply(all, nil, nil)
 }
 
-func (s *server) channel(c *call) (any, error) {
+func (s connectionAPI) channel(c *call) (any, error) {
 	all := with(s.allChannels(c), "name", c.arg(1))
 	if len(all) == 0 {
 		return nil, c.notFound()
@@ -340,7 +312,7 @@ func (s *server) channel(c *call) (any, error) {
 
 // allConsumers gives the consumers of all nodes that the user may see; of queues with
 // a single active consumer it says who that is.
-func (s *server) allConsumers(c *call) []object {
+func (s connectionAPI) allConsumers(c *call) []object {
 	all := []object{}
 	active := map[core.StreamID][]core.ConsumerInfo{}
 	for _, p := range s.gather(c, "consumers") {
@@ -363,7 +335,7 @@ func (s *server) allConsumers(c *call) []object {
 }
 
 // isActive asks a queue whether a consumer on a node is its single active one. It caches the answers in known.
-func (s *server) isActive(c *call, consumer object, node core.NodeID, known map[core.StreamID][]core.ConsumerInfo) bool {
+func (s connectionAPI) isActive(c *call, consumer object, node core.NodeID, known map[core.StreamID][]core.ConsumerInfo) bool {
 	vhost, _ := dotted(consumer, "queue.vhost").(string)
 	name, _ := dotted(consumer, "queue.name").(string)
 	q := s.f.View().Queue(vhost, name)
@@ -372,14 +344,14 @@ func (s *server) isActive(c *call, consumer object, node core.NodeID, known map[
 	}
 	attached, ok := known[q.Stream.ID]
 	if !ok {
-		attached = s.inspectAll(c, []*core.Stream{q.Stream}, inspectMax)[q.Stream.ID].Consumers
+		attached = s.ops.Inspect(c.Context(), []*core.Stream{q.Stream}, operations.InspectTimeout)[q.Stream.ID].Consumers
 		known[q.Stream.ID] = attached
 	}
 	id, _ := numeric(consumer["id"])
 	return slices.ContainsFunc(attached, func(i core.ConsumerInfo) bool { return i.Active && i.Node == node && float64(i.ID) == id })
 }
 
-func (s *server) consumers(c *call) (any, error) {
+func (s connectionAPI) consumers(c *call) (any, error) {
 	l, err := c.paged()
 	if err != nil {
 		return nil, err
@@ -389,4 +361,40 @@ func (s *server) consumers(c *call) (any, error) {
 		all = slices.DeleteFunc(all, func(o object) bool { return dotted(o, "queue.vhost") != host })
 	}
 	return l.reply(all, nil, nil)
+}
+
+func (s connectionAPI) closeConnection(c *call, _ noQuery) (*operations.Op, error) {
+	return s.close(c, with(s.allConnections(c), "name", c.arg(1)), true)
+}
+
+func (s connectionAPI) closeConnectionsOf(c *call, _ noQuery) (*operations.Op, error) {
+	user := c.arg(2)
+	op, err := s.close(c, s.userConnections(c, user), false)
+	if err != nil {
+		return nil, err
+	}
+	op.Add(func(ctx context.Context) error {
+		if s.o.DisconnectUser != nil {
+			if err := s.o.DisconnectUser(ctx, c.Principal, user, c.closeReason()); err != nil {
+				return apijson.Unavailable(err.Error())
+			}
+		}
+		return c.incomplete()
+	}, operation.Change{Action: operation.Run, Kind: "user", Name: user, Text: fmt.Sprintf("Close all other connections of user %q", user)})
+	return op, nil
+}
+
+// close plans to close connections, each on its node.
+func (s connectionAPI) close(c *call, found []object, mustExist bool) (*operations.Op, error) {
+	if mustExist && len(found) == 0 {
+		return nil, c.notFound()
+	}
+	var all []operations.Connection
+	for _, o := range found {
+		name := apijson.Text(o, "name")
+		backend, user := userOf(o)
+		all = append(all, operations.Connection{Name: name, Backend: backend, User: user,
+			Close: func(ctx context.Context) error { return s.closeOn(ctx, apijson.Text(o, "node"), name, c.closeReason()) }})
+	}
+	return operations.CloseConnections(c.session, all...)
 }

@@ -2,9 +2,8 @@ package management
 
 import (
 	"bytes"
-	"cmp"
-	"context"
 	"errors"
+	"fmt"
 	"io"
 	"mime"
 	"mime/multipart"
@@ -13,15 +12,21 @@ import (
 	"strings"
 
 	"trine/internal/core"
-	"trine/internal/service/auth"
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/operations"
+	"trine/internal/protocol/rabbitmq/schema"
 )
 
-// definitionRoutes are the paths of this file.
-var definitionRoutes = []route{
-	{"GET", "definitions", administrators, false, (*server).definitions},
-	{"GET", "definitions/*", administrators, false, (*server).definitionsOfHost},
-	{"POST", "definitions", administrators, false, (*server).importAll},
-	{"POST", "definitions/*", administrators, false, (*server).importHost},
+// definitionAPI has the handlers for definitions.
+type definitionAPI struct{ *Server }
+
+func (s definitionAPI) routes() []route {
+	return []route{
+		{"GET", "definitions", administrators, false, s.definitions},
+		{"GET", "definitions/*", administrators, false, s.definitionsOfHost},
+		{"POST", "definitions", administrators, false, s.importDefinitions},
+		{"POST", "definitions/*", administrators, false, s.importDefinitions},
+	}
 }
 
 // definitionsMax bounds definitions that are brought in.
@@ -40,13 +45,6 @@ type download struct {
 	v    any
 }
 
-// product is what every file of definitions begins with.
-func (s *server) product(format string) object {
-	v := s.f.Version()
-	return object{"rabbit_version": v, "rabbitmq_version": v, "product_name": "RabbitMQ",
-		"product_version": v, "rabbitmq_definition_format": format}
-}
-
 // downloaded gives an answer as a file where the request names one.
 func (c *call) downloaded(v any) (any, error) {
 	if name := c.URL.Query().Get("download"); name != "" {
@@ -63,113 +61,6 @@ func plain(r rune) rune {
 	return r
 }
 
-// definitions gives all that is declared, in RabbitMQ's form: it is taken here again, and
-// by RabbitMQ.
-func (s *server) definitions(c *call) (any, error) {
-	known := s.known()
-	o := s.product("cluster")
-	o["original_cluster_name"] = s.f.ClusterName()
-	o["explanation"] = "Definitions of cluster '" + s.f.ClusterName() + "'"
-	users, hosts := []object{}, []object{}
-	for _, a := range known.Accounts() {
-		users = append(users, OfUser(a))
-	}
-	for _, h := range s.f.View().Hosts() {
-		hosts = append(hosts, object{"name": h.Name, "description": h.Description, "tags": List(h.Tags),
-			"default_queue_type": s.queueType(h.HostDoc), "metadata": s.hostMetadata(h.HostDoc)})
-	}
-	o["users"], o["vhosts"] = users, hosts
-	grants := []object{}
-	for _, g := range known.Grants() {
-		if s.f.View().HasHost(g.Tenant) {
-			grants = append(grants, OfPermission(g))
-		}
-	}
-	o["permissions"] = grants
-	o["topic_permissions"] = s.topicsOf(func(auth.Topic) bool { return true })
-	o["global_parameters"] = s.listGlobals()
-	s.contents(o, "", func(o object) object { return o })
-	return c.downloaded(o)
-}
-
-// definitionsOfHost gives what is declared in one virtual host, without its name.
-func (s *server) definitionsOfHost(c *call) (any, error) {
-	h, ok := s.f.View().Host(c.arg(1))
-	if !ok {
-		return nil, bad("vhost_not_found")
-	}
-	o := s.product("single_virtual_host")
-	o["original_vhost_name"] = h.Name
-	o["explanation"] = "Definitions of virtual host '" + h.Name + "'"
-	o["metadata"], o["description"] = s.hostMetadata(h.HostDoc), h.Description
-	o["default_queue_type"] = s.queueType(h.HostDoc)
-	o["limits"] = []any{}
-	if len(h.Limits) > 0 {
-		o["limits"] = h.Limits
-	}
-	s.contents(o, h.Name, func(o object) object { delete(o, "vhost"); return o })
-	return c.downloaded(o)
-}
-
-// ruling are the components whose parameters administrators alone set.
-var ruling = []string{"operator_policy", "vhost-limits"}
-
-// contents adds what is declared in one virtual host, or in all where it is "".
-func (s *server) contents(o object, host string, each func(object) object) {
-	v := s.f.View()
-	parameters, policies, queues, exchanges, bindings := []object{}, []object{}, []object{}, []object{},
-		[]object{}
-	for _, p := range v.Parameters(host, "") {
-		if slices.Contains(ruling, p.Component) {
-			continue // an import would take it for one of those below
-		}
-		parameters = append(parameters, each(parameterObject(&p)))
-	}
-	for _, p := range v.OperatorPolicies(host) {
-		value := policyObject(&p)
-		delete(value, "vhost")
-		delete(value, "name")
-		parameters = append(parameters, each(object{"vhost": p.VHost, "component": "operator_policy",
-			"name": p.Name, "value": value}))
-	}
-	for _, h := range v.Hosts() {
-		if (host == "" || h.Name == host) && len(h.Limits) > 0 {
-			parameters = append(parameters, each(object{"vhost": h.Name, "component": "vhost-limits",
-				"name": "limits", "value": h.Limits}))
-		}
-	}
-	for _, p := range v.Policies(host) {
-		policies = append(policies, each(policyObject(&p)))
-	}
-	lasting := map[string]bool{}
-	for _, q := range v.Queues(host) {
-		if !v.HasHost(q.VHost) || q.Exclusive || q.Shared {
-			continue
-		}
-		lasting[q.VHost+"\x00"+q.Name] = true
-		q.Arguments["x-queue-type"] = q.Declared
-		queues = append(queues, each(object{"name": q.Name, "vhost": q.VHost, "durable": q.Durable,
-			"auto_delete": q.AutoDelete, "arguments": q.Arguments}))
-	}
-	for _, x := range v.Exchanges(host) {
-		if !v.HasHost(x.VHost) || x.Predeclared || strings.HasPrefix(x.Name, "amq.") {
-			continue
-		}
-		exchanges = append(exchanges, each(object{"name": x.Name, "vhost": x.VHost, "type": x.Type,
-			"durable": x.Durable, "auto_delete": x.AutoDelete, "internal": x.Internal,
-			"arguments": x.Arguments}))
-	}
-	for _, b := range v.Bindings(host) {
-		if v.HasHost(b.VHost) && b.Source != "" && (!b.ToQueue || lasting[b.VHost+"\x00"+b.Destination]) {
-			o := binding(&b)
-			delete(o, "properties_key")
-			bindings = append(bindings, each(o))
-		}
-	}
-	o["parameters"], o["policies"], o["queues"] = parameters, policies, queues
-	o["exchanges"], o["bindings"] = exchanges, bindings
-}
-
 // brought reads definitions: a JSON body, or the part "file" of a form; back is where a
 // browser goes then.
 func (c *call) brought() (o object, back string, err error) {
@@ -180,24 +71,21 @@ func (c *call) brought() (o object, back string, err error) {
 	} else {
 		b, err = io.ReadAll(c.Body)
 	}
-	var tooLong *http.MaxBytesError
 	switch {
-	case errors.As(err, &tooLong):
-		return nil, "", errBodyLimit
 	case err != nil:
-		return nil, "", bad("failed_to_parse_json")
+		return nil, "", apijson.Bad("failed_to_parse_json")
 	case len(bytes.TrimSpace(b)) == 0:
 		return object{}, back, nil
 	}
-	var syntax *SyntaxError
-	switch o, err = Definitions(b); {
-	case errors.Is(err, ErrNoObject):
-		return nil, "", bad("failed_to_parse_json")
+	var syntax *schema.SyntaxError
+	switch o, err = schema.Parse(b); {
+	case errors.Is(err, schema.ErrNoObject):
+		return nil, "", apijson.Bad("failed_to_parse_json")
 	case errors.As(err, &syntax):
-		return nil, "", &trouble{Status: http.StatusBadRequest,
-			Body: object{"error": "bad_request", "reason": "failed_to_parse_json", "detail": err.Error()}}
+		return nil, "", (&apijson.Error{Status: http.StatusBadRequest,
+			Body: object{"error": "bad_request", "reason": "failed_to_parse_json", "detail": err.Error()}}).Explain(core.Invalid, "%v", err)
 	case err != nil:
-		return nil, "", bad(err.Error())
+		return nil, "", apijson.Bad(err.Error())
 	}
 	return o, back, nil
 }
@@ -224,68 +112,52 @@ func formFile(r *multipart.Reader) (file []byte, back string, err error) {
 	}
 }
 
-func (s *server) importAll(c *call) (any, error) { return s.bringIn(c, "") }
+func (s definitionAPI) definitions(c *call) (any, error) { return c.downloaded(schema.Export(s.ops)) }
 
-func (s *server) importHost(c *call) (any, error) {
-	if !s.f.View().HasHost(c.arg(1)) {
-		return nil, notFound("vhost_not_found")
+func (s definitionAPI) definitionsOfHost(c *call) (any, error) {
+	h, ok := s.f.View().Host(c.arg(1))
+	if !ok {
+		return nil, apijson.Bad("vhost_not_found")
 	}
-	return s.bringIn(c, c.arg(1))
+	return c.downloaded(schema.ExportVHost(s.ops, h))
 }
 
-func (s *server) bringIn(c *call, host string) (any, error) {
-	o, back, err := c.brought()
-	if err == nil {
-		err = s.take(c, o, host)
+func (s definitionAPI) importDefinitions(c *call) (any, error) {
+	if len(c.path) > 1 && !s.f.View().HasHost(c.arg(1)) {
+		return nil, operations.NoVHost(c.arg(1))
 	}
+	v, err := change(s.Server, func(c *call, _ noQuery) (*operations.Op, error) {
+		o, back, err := c.brought()
+		if err != nil {
+			return nil, err
+		}
+		if strings.HasPrefix(back, "/") && !strings.HasPrefix(back, "//") {
+			c.respondWith(http.StatusSeeOther, back)
+		}
+		return schema.PlanImport(c.Context(), c.session, o, c.arg(1))
+	})(c)
 	if err != nil {
 		return nil, s.importFailed(c, err)
 	}
-	if strings.HasPrefix(back, "/") && !strings.HasPrefix(back, "//") {
-		return emptyResponse{http.StatusSeeOther, back}, nil
-	}
-	return nil, nil
+	return v, nil
 }
 
-// CheckDefinitions returns the first error for which every cluster rejects a definitions file. See also CheckEntries.
-func CheckDefinitions(file []byte) error {
-	o, err := Definitions(file)
-	if err == nil {
-		_, err = sections(o, "")
+// verbatimReasons are the beginnings of the reasons that are exactly RabbitMQ's, because clients may match them.
+var verbatimReasons = []string{"Please create virtual host", "{no_such_user,", "{resources_missing,",
+	"precondition_failed: unknown exchange type", "Validation failed", `<<"Validation failed`}
+
+// importFailed logs why an import request has ended early, and adds the entry to RabbitMQ's reason.
+func (s definitionAPI) importFailed(c *call, err error) error {
+	if c.Context().Err() != nil {
+		s.log.Warn("import of definitions was canceled and may be incomplete", "front", "amqp", "user", c.User)
+		return err
 	}
-	if t := (*trouble)(nil); errors.As(err, &t) {
-		return errors.New(oneLine(t.Reason()))
+	s.log.Warn("failed to import definitions", "front", "amqp", "user", c.User, "err", apijson.Reason(err))
+	e, isEntry := errors.AsType[*apijson.EntryError](err)
+	if t, ok := errors.AsType[*apijson.Error](err); isEntry && ok && t.Status == http.StatusBadRequest &&
+		!slices.ContainsFunc(verbatimReasons, func(start string) bool { return strings.HasPrefix(t.Reason(), start) }) {
+		kind, message := apijson.Describe(t)
+		e.Err = apijson.Bad(fmt.Sprintf("%s (%s)", t.Reason(), e.Entry)).Explain(kind, "%s", message)
 	}
 	return err
 }
-
-// importAtStartup parses a definitions file, calls apply with current metadata, and classifies its error.
-func (s *Server) importAtStartup(ctx context.Context, file []byte, apply func(*call, object) error) error {
-	o, err := Definitions(file)
-	if err != nil {
-		return &core.Error{Op: "import definitions", Kind: core.Invalid, Err: err}
-	}
-	c := internalCall(ctx)
-	c.atStartup = true
-	if err = s.sync(c); err == nil { // stale metadata would make valid definitions fail
-		err = apply(c, o)
-	}
-	if isRejection(err) {
-		return &core.Error{Op: "import definitions", Kind: core.Invalid, Detail: reason(err)}
-	}
-	return err
-}
-
-// isRejection reports whether an import has failed in a way that a retry would not change.
-func isRejection(err error) bool {
-	var t *trouble
-	return errors.As(err, &t) && t.Status == http.StatusBadRequest && !errors.As(err, new(transient))
-}
-
-func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
-
-// hostOf gives the virtual host that something brought in belongs to.
-func hostOf(o object, host string) string { return cmp.Or(host, text(o, "vhost")) }
-
-// systemName says whether a name is one of the broker's own.
-func systemName(name string) bool { return name == "" || strings.HasPrefix(name, "amq.") }

@@ -8,10 +8,10 @@ import (
 	"trine/internal/service/monitor"
 )
 
-var _ monitor.ExchangeSource = (*server)(nil)
+var _ monitor.ExchangeSource = (*Server)(nil)
 
 // ExchangeRates implements monitor.ExchangeSource. It omits unused exchanges.
-func (s *server) ExchangeRates(now time.Time, visit func(vhost, name string, in, out float64)) {
+func (s *Server) ExchangeRates(now time.Time, visit func(vhost, name string, in, out float64)) {
 	s.sampler.take(now) // in case the sampler's own goroutine has not run yet
 	for key, st := range s.sampler.stats(s.f.View().EachExchange, false) {
 		vhost, name, _ := strings.Cut(key, "\x00")

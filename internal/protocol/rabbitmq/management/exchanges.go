@@ -10,6 +10,8 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/operations"
 	kinds "trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
@@ -17,15 +19,19 @@ import (
 	"trine/internal/util/memory"
 )
 
-// exchangeRoutes are the paths of this file.
-var exchangeRoutes = []route{
-	{"GET", "exchanges", managers, false, (*server).exchanges},
-	{"GET", "exchanges/*", managers, true, (*server).exchanges},
-	{"GET", "exchanges/*/*", managers, true, (*server).exchange},
-	{"PUT", "exchanges/*/*", managers, true, (*server).putExchange},
-	{"DELETE", "exchanges/*/*", managers, true, (*server).removeExchange},
-	{"POST", "exchanges/*/*/publish", managers, true, (*server).publish},
-	{"POST", "queues/*/*/get", managers, true, (*server).get},
+// exchangeAPI has the handlers for exchanges.
+type exchangeAPI struct{ *Server }
+
+func (s exchangeAPI) routes() []route {
+	return []route{
+		{"GET", "exchanges", managers, false, s.exchanges},
+		{"GET", "exchanges/*", managers, true, s.exchanges},
+		{"GET", "exchanges/*/*", managers, true, s.exchange},
+		{"PUT", "exchanges/*/*", managers, true, put(s.Server, s.putExchange)},
+		{"DELETE", "exchanges/*/*", managers, true, change(s.Server, s.removeExchange)},
+		{"POST", "exchanges/*/*/publish", managers, true, unplanned(s.publish)},
+		{"POST", "queues/*/*/get", managers, true, unplanned(s.get)},
+	}
 }
 
 // exchangeName gives the exchange that a path names: the default one has no name.
@@ -36,7 +42,7 @@ func exchangeName(s string) string {
 	return s
 }
 
-func (s *server) listExchanges(c *call, host string) ([]object, error) {
+func (s exchangeAPI) listExchanges(c *call, host string) ([]object, error) {
 	rates, err := c.span("msg_rates")
 	if err != nil {
 		return nil, err
@@ -66,7 +72,7 @@ func (s *server) listExchanges(c *call, host string) ([]object, error) {
 	return all, nil
 }
 
-func (s *server) exchanges(c *call) (any, error) {
+func (s exchangeAPI) exchanges(c *call) (any, error) {
 	l, err := c.paged()
 	if err != nil {
 		return nil, err
@@ -78,58 +84,28 @@ func (s *server) exchanges(c *call) (any, error) {
 	return l.reply(all, nil, nil)
 }
 
-func (s *server) exchange(c *call) (any, error) {
+func (s exchangeAPI) exchange(c *call) (any, error) {
 	all, err := s.listExchanges(c, c.arg(1))
 	if err != nil {
 		return nil, err
 	}
 	all = with(all, "name", exchangeName(c.arg(2)))
 	if len(all) == 0 {
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	}
 	all[0]["incoming"], all[0]["outgoing"] = []object{}, []object{}
 	if store := s.f.View().Store(topology.Delays, c.arg(1), exchangeName(c.arg(2))); store != nil {
-		if i, ok := s.inspectAll(c, []*core.Stream{store.Stream}, inspectMax)[store.Stream.ID]; ok {
+		if i, ok := s.ops.Inspect(c.Context(), []*core.Stream{store.Stream}, operations.InspectTimeout)[store.Stream.ID]; ok {
 			all[0]["messages_delayed"], all[0]["messages_overdue"] = i.Messages(), i.Forwarding
 		}
 	}
 	return all[0], nil
 }
 
-func (s *server) putExchange(c *call) (any, error) {
-	b, err := c.body()
-	if err != nil {
-		return nil, err
-	}
-	args, err := table(b["arguments"])
-	if err != nil {
-		return nil, err
-	}
-	typ := cmp.Or(text(b, "type"), "direct")
-	if len(c.arg(2)) > wire.ShortMax || len(typ) > wire.ShortMax {
-		return nil, bad("exchange name or type is too long")
-	}
-	if kinds.KindOf(typ) == 0 && typ != kinds.Delayed {
-		return nil, bad("invalid exchange type '" + typ + "'")
-	}
-	there := s.f.View().Exchange(c.arg(1), c.arg(2)) != nil
-	return putResult(there, s.direct(c, &wire.ExchangeDeclare{Exchange: c.arg(2), Type: typ,
-		Durable: flag(b, "durable"), AutoDelete: flag(b, "auto_delete"), Internal: flag(b, "internal"),
-		Arguments: args}))
-}
-
-func (s *server) removeExchange(c *call) (any, error) {
-	if s.f.View().Exchange(c.arg(1), exchangeName(c.arg(2))) == nil {
-		return nil, errNone
-	}
-	return nil, s.direct(c, &wire.ExchangeDelete{Exchange: exchangeName(c.arg(2)),
-		IfUnused: c.URL.Query().Get("if-unused") == "true"})
-}
-
 // publish puts one message in, and says whether it found a queue.
-func (s *server) publish(c *call) (any, error) {
+func (s exchangeAPI) publish(c *call) (any, error) {
 	if s.f.View().Exchange(c.arg(1), exchangeName(c.arg(2))) == nil {
-		return nil, notFound("exchange_not_found")
+		return nil, apijson.NotFound("exchange_not_found")
 	}
 	b, err := c.body("routing_key", "properties", "payload", "payload_encoding")
 	if err != nil {
@@ -137,38 +113,38 @@ func (s *server) publish(c *call) (any, error) {
 	}
 	payload, ok := b["payload"].(string)
 	if !ok {
-		return nil, bad("payload_not_string")
+		return nil, apijson.Bad("payload_not_string")
 	}
 	body := []byte(payload)
-	switch enc := text(b, "payload_encoding"); enc {
+	switch enc := apijson.Text(b, "payload_encoding"); enc {
 	case "string":
 	case "base64":
 		if body, err = base64.StdEncoding.DecodeString(payload); err != nil {
-			return nil, bad([]string{"not_base64", payload})
+			return nil, apijson.Bad([]string{"not_base64", payload})
 		}
 	default:
-		return nil, bad([]string{"unsupported_encoding", enc})
+		return nil, apijson.Bad([]string{"unsupported_encoding", enc})
 	}
 	o, _ := b["properties"].(object)
 	props, err := fieldsOf(o)
 	if err != nil {
 		return nil, err
 	}
-	key := text(b, "routing_key")
+	key := apijson.Text(b, "routing_key")
 	if len(key) > wire.ShortMax {
-		return nil, bad("routing key is too long")
+		return nil, apijson.Bad("routing key is too long")
 	}
 	d := amqp091.OpenLocal(s.f, c.Principal, c.arg(1), c.info())
 	defer d.Close()
-	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
+	ctx, cancel := context.WithTimeout(c.Context(), operations.Timeout)
 	defer cancel()
 	routed, err := d.Publish(ctx, exchangeName(c.arg(2)), key, props, body)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return nil, bad("confirm_timeout Timed out waiting for a publisher confirm. The message may " +
+		return nil, apijson.Bad("confirm_timeout Timed out waiting for a publisher confirm. The message may " +
 			"still have been enqueued. Check the health of the queues bound to this exchange.")
 	case core.KindOf(err) == core.Refused:
-		return nil, bad("rejected Unable to publish message. Check queue limits.")
+		return nil, apijson.Bad("rejected Unable to publish message. Check queue limits.")
 	case err != nil:
 		return nil, fromChannel(err)
 	}
@@ -188,34 +164,34 @@ var ackmodes = map[string]struct{ noAck, requeue bool }{"ack_requeue_true": {fal
 	"reject_requeue_false": {false, false}}
 
 // get takes messages out of a queue, or shows them.
-func (s *server) get(c *call) (any, error) {
+func (s exchangeAPI) get(c *call) (any, error) {
 	if s.f.View().Queue(c.arg(1), c.arg(2)) == nil {
-		return nil, notFound("queue_not_found")
+		return nil, apijson.NotFound("queue_not_found")
 	}
 	b, err := c.body("ackmode", "count", "encoding")
 	if err != nil {
 		return nil, err
 	}
-	mode, ok := ackmodes[text(b, "ackmode")]
+	mode, ok := ackmodes[apijson.Text(b, "ackmode")]
 	if !ok {
-		return nil, bad(fmt.Sprintf("Invalid ackmode value: %v. Valid values are: ack_requeue_true, "+
+		return nil, apijson.Bad(fmt.Sprintf("Invalid ackmode value: %v. Valid values are: ack_requeue_true, "+
 			"ack_requeue_false, reject_requeue_true, reject_requeue_false", b["ackmode"]))
 	}
-	enc := text(b, "encoding")
+	enc := apijson.Text(b, "encoding")
 	if enc != "auto" && enc != "base64" {
-		return nil, bad("Unsupported encoding. Please use auto or base64.")
+		return nil, apijson.Bad("Unsupported encoding. Please use auto or base64.")
 	}
-	count, ok := number(b, "count")
+	count, ok := apijson.Number(b, "count")
 	if !ok {
-		return nil, bad("count must be a number")
+		return nil, apijson.Bad("count must be a number")
 	}
 	truncate := -1
-	if n, ok := number(b, "truncate"); ok {
+	if n, ok := apijson.Number(b, "truncate"); ok {
 		truncate = n
 	}
 	d := amqp091.OpenLocal(s.f, c.Principal, c.arg(1), c.info())
 	defer d.Close()
-	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
+	ctx, cancel := context.WithTimeout(c.Context(), operations.Timeout)
 	defer cancel()
 	account := s.f.Budget().Account()
 	reserved, err := account.Reserve(ctx, memory.Admin, getReserveBytes, getReserveBytes)
@@ -266,4 +242,34 @@ func got(m *amqp091.LocalMessage, enc string, truncate int) object {
 		o["payload"], o["payload_encoding"] = base64.StdEncoding.EncodeToString(body), "base64"
 	}
 	return o
+}
+
+func (s exchangeAPI) putExchange(c *call, q putQuery) (*operations.Op, error) {
+	o, err := c.body()
+	if err != nil {
+		return nil, err
+	}
+	x, err := operations.DecodeExchange(c.arg(1), c.arg(2), o)
+	if err != nil {
+		return nil, err
+	}
+	if old := s.f.View().Exchange(x.VHost, x.Name); old != nil && q.Mode == operations.Alter {
+		keep(o, "type", &x.Type, old.Type)
+		keep(o, "durable", &x.Durable, old.Durable)
+		keep(o, "auto_delete", &x.AutoDelete, old.AutoDelete)
+		keep(o, "internal", &x.Internal, old.Internal)
+		keep(o, "arguments", &x.Arguments, old.Arguments)
+	}
+	if x.Type = cmp.Or(x.Type, "direct"); kinds.KindOf(x.Type) == 0 && x.Type != kinds.Delayed {
+		return nil, apijson.Bad("invalid exchange type '" + x.Type + "'")
+	}
+	return operations.DeclareExchanges(c.Context(), c.session, q.Mode, x)
+}
+
+type deleteExchangeQuery struct {
+	IfUnused bool `query:"if-unused"`
+}
+
+func (s exchangeAPI) removeExchange(c *call, q deleteExchangeQuery) (*operations.Op, error) {
+	return operations.DeleteExchanges(c.Context(), c.session, q.IfUnused, operations.Exchange{VHost: c.arg(1), Name: exchangeName(c.arg(2))})
 }

@@ -1,11 +1,22 @@
 package management
 
-// featureRoutes are the paths of this file.
-var featureRoutes = []route{
-	{"GET", "feature-flags", managers, false, (*server).featureFlags},
-	{"PUT", "feature-flags/*/enable", administrators, false, (*server).enableFeature},
-	{"GET", "deprecated-features", managers, false, (*server).deprecated},
-	{"GET", "deprecated-features/used", managers, false, (*server).deprecatedUsed},
+import (
+	"slices"
+
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/operations"
+)
+
+// featureAPI has the handlers for feature flags.
+type featureAPI struct{ *Server }
+
+func (s featureAPI) routes() []route {
+	return []route{
+		{"GET", "feature-flags", managers, false, s.featureFlags},
+		{"PUT", "feature-flags/*/enable", administrators, false, change(s.Server, s.enableFeature)},
+		{"GET", "deprecated-features", managers, false, s.deprecated},
+		{"GET", "deprecated-features/used", managers, false, s.deprecatedUsed},
+	}
 }
 
 type featureFlag struct{ name, desc string }
@@ -41,26 +52,13 @@ var flags = []featureFlag{
 	{"stream_single_active_consumer", "Single active consumer for streams"},
 }
 
-func (s *server) featureFlags(*call) (any, error) {
+func (s featureAPI) featureFlags(*call) (any, error) {
 	all := []object{}
 	for _, f := range flags {
 		all = append(all, object{"name": f.name, "desc": f.desc, "doc_url": "", "state": "enabled",
 			"stability": "required", "provided_by": "rabbit"})
 	}
 	return all, nil
-}
-
-// enableFeature has nothing to do: what Trine has is on.
-func (s *server) enableFeature(c *call) (any, error) {
-	if _, err := c.body(); err != nil {
-		return nil, err
-	}
-	for _, f := range flags {
-		if f.name == c.arg(1) || c.arg(1) == "all" {
-			return nil, nil
-		}
-	}
-	return nil, bad("unsupported")
 }
 
 // deprecations are features of RabbitMQ that it will drop, and that Trine keeps.
@@ -71,7 +69,7 @@ func deprecation(name string) object {
 	return object{"name": name, "desc": "", "deprecation_phase": "permitted_by_default", "doc_url": "", "provided_by": "rabbit"}
 }
 
-func (s *server) deprecated(*call) (any, error) {
+func (s featureAPI) deprecated(*call) (any, error) {
 	all := []object{}
 	for _, name := range deprecations {
 		all = append(all, deprecation(name))
@@ -80,7 +78,7 @@ func (s *server) deprecated(*call) (any, error) {
 }
 
 // deprecatedUsed lists the deprecated features that some policy or queue uses.
-func (s *server) deprecatedUsed(*call) (any, error) {
+func (s featureAPI) deprecatedUsed(*call) (any, error) {
 	used := map[string]bool{}
 	for _, p := range s.f.View().Policies("") {
 		if p.Definition.HaMode != "" {
@@ -105,4 +103,15 @@ func (s *server) deprecatedUsed(*call) (any, error) {
 		}
 	}
 	return all, nil
+}
+
+// enableFeature has nothing to do, because all features are enabled.
+func (s featureAPI) enableFeature(c *call, _ noQuery) (*operations.Op, error) {
+	if _, err := c.body(); err != nil {
+		return nil, err
+	}
+	if c.arg(1) != "all" && !slices.ContainsFunc(flags, func(f featureFlag) bool { return f.name == c.arg(1) }) {
+		return nil, apijson.Bad("unsupported")
+	}
+	return new(operations.Op), nil
 }

@@ -6,19 +6,25 @@ import (
 	"time"
 
 	"trine/internal/protocol/rabbitmq/federation"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
 )
 
-var federationRoutes = []route{
-	{"GET", "federation-links", observers, false, (*server).federationLinks},
-	{"GET", "federation-links/*", observers, true, (*server).federationLinks},
-	{"GET", "federation-links/state/down", observers, false, (*server).allLinksDown},
-	{"GET", "federation-links/*/state/down", observers, true, (*server).linksDown},
-	{"DELETE", "federation-links/vhost/*/*/*/restart", observers, false, (*server).restartLink},
+// transferAPI has the handlers for shovels and federation links.
+type transferAPI struct{ *Server }
+
+func (s transferAPI) federationRoutes() []route {
+	return []route{
+		{"GET", "federation-links", observers, false, s.federationLinks},
+		{"GET", "federation-links/*", observers, true, s.federationLinks},
+		{"GET", "federation-links/state/down", observers, false, s.allLinksDown},
+		{"GET", "federation-links/*/state/down", observers, true, s.linksDown},
+		{"DELETE", "federation-links/vhost/*/*/*/restart", observers, false, change(s.Server, s.restartLink)},
+	}
 }
 
-func (s *server) listLinks(c *call, vhost string, onlyDown bool) []object {
+func (s transferAPI) listLinks(c *call, vhost string, onlyDown bool) []object {
 	links := s.transfers(c, federation.Kind, vhost)
 	links = slices.DeleteFunc(links, func(t transfer.Status) bool { return onlyDown && t.State == transfer.Running })
 	all := []object{}
@@ -39,11 +45,15 @@ func (s *server) listLinks(c *call, vhost string, onlyDown bool) []object {
 	return all
 }
 
-func (s *server) federationLinks(c *call) (any, error) { return s.listLinks(c, c.arg(1), false), nil }
+func (s transferAPI) federationLinks(c *call) (any, error) {
+	return s.listLinks(c, c.arg(1), false), nil
+}
 
-func (s *server) allLinksDown(c *call) (any, error) { return s.listLinks(c, "", true), nil }
+func (s transferAPI) allLinksDown(c *call) (any, error) { return s.listLinks(c, "", true), nil }
 
-func (s *server) linksDown(c *call) (any, error) { return s.listLinks(c, c.arg(1), true), nil }
+func (s transferAPI) linksDown(c *call) (any, error) { return s.listLinks(c, c.arg(1), true), nil }
 
 // restartLink ignores the node in the path, because the link may have moved since the caller listed it.
-func (s *server) restartLink(c *call) (any, error) { return nil, s.restartTransfer(c, federation.Kind) }
+func (s transferAPI) restartLink(c *call, _ noQuery) (*operations.Op, error) {
+	return s.restartTransfer(c, federation.Kind)
+}

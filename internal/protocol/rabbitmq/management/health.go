@@ -15,39 +15,44 @@ import (
 	"trine/internal/core/forecast"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/util/pcre"
 )
 
-// healthRoutes are the paths of this file. Those that RabbitMQ has since 4.1 are
-// answered too.
-var healthRoutes = []route{
-	{"GET", "health/checks/alarms", managers, false, (*server).alarms},
-	{"GET", "health/checks/local-alarms", managers, false, (*server).alarms},
-	{"GET", "health/checks/virtual-hosts", managers, false, (*server).hasMajority},
-	{"GET", "health/checks/port-listener/*", managers, false, (*server).portListener},
-	{"GET", "health/checks/protocol-listener/*", managers, false, (*server).protocolListener},
-	{"GET", "health/checks/node-is-quorum-critical", managers, false, (*server).quorumCritical},
-	{"GET", "health/checks/node-is-mirror-sync-critical", managers, false, (*server).mirrorCritical},
-	{"GET", "health/checks/certificate-expiration/*/*", managers, false, (*server).certificates},
-	{"GET", "health/checks/is-in-service", managers, false, (*server).inService},
-	{"GET", "health/checks/ready-to-serve-clients", managers, false, (*server).readyToServe},
-	{"GET", "health/checks/below-node-connection-limit", managers, false, (*server).belowLimit},
-	{"GET", "health/checks/reached-target-cluster-size", managers, false, (*server).targetSize},
-	{"GET", "health/checks/metadata-store/initialized", managers, false, (*server).hasMajority},
-	{"GET", "health/checks/metadata-store/initialized/with-data", managers, false, (*server).hasData},
-	{"GET", "health/checks/quorum-queues-without-elected-leaders/all-vhosts", managers, false,
-		(*server).leaderless},
-	{"GET", "health/checks/quorum-queues-without-elected-leaders/all-vhosts/pattern/*", managers, false,
-		(*server).leaderless},
-	{"GET", "health/checks/quorum-queues-without-elected-leaders/vhost/*", managers, false,
-		(*server).leaderless},
-	{"GET", "health/checks/quorum-queues-without-elected-leaders/vhost/*/pattern/*", managers, false,
-		(*server).leaderless},
-	{"GET", "healthchecks/node", managers, false, (*server).hasMajority},
-	{"GET", "healthchecks/node/*", managers, false, (*server).namedNode},
-	{"GET", "aliveness-test/*", managers, true, (*server).aliveness},
+// healthAPI has the handlers for health checks.
+type healthAPI struct{ *Server }
+
+func (s healthAPI) routes() []route {
+	return []route{
+		{"GET", "health/checks/alarms", managers, false, s.alarms},
+		{"GET", "health/checks/local-alarms", managers, false, s.alarms},
+		{"GET", "health/checks/virtual-hosts", managers, false, s.hasMajority},
+		{"GET", "health/checks/port-listener/*", managers, false, s.portListener},
+		{"GET", "health/checks/protocol-listener/*", managers, false, s.protocolListener},
+		{"GET", "health/checks/node-is-quorum-critical", managers, false, s.quorumCritical},
+		{"GET", "health/checks/node-is-mirror-sync-critical", managers, false, s.mirrorCritical},
+		{"GET", "health/checks/certificate-expiration/*/*", managers, false, s.certificates},
+		{"GET", "health/checks/is-in-service", managers, false, s.inService},
+		{"GET", "health/checks/ready-to-serve-clients", managers, false, s.readyToServe},
+		{"GET", "health/checks/below-node-connection-limit", managers, false, s.belowLimit},
+		{"GET", "health/checks/reached-target-cluster-size", managers, false, s.targetSize},
+		{"GET", "health/checks/metadata-store/initialized", managers, false, s.hasMajority},
+		{"GET", "health/checks/metadata-store/initialized/with-data", managers, false, s.hasData},
+		{"GET", "health/checks/quorum-queues-without-elected-leaders/all-vhosts", managers, false,
+			s.leaderless},
+		{"GET", "health/checks/quorum-queues-without-elected-leaders/all-vhosts/pattern/*", managers, false,
+			s.leaderless},
+		{"GET", "health/checks/quorum-queues-without-elected-leaders/vhost/*", managers, false,
+			s.leaderless},
+		{"GET", "health/checks/quorum-queues-without-elected-leaders/vhost/*/pattern/*", managers, false,
+			s.leaderless},
+		{"GET", "healthchecks/node", managers, false, s.hasMajority},
+		{"GET", "healthchecks/node/*", managers, false, s.namedNode},
+		{"GET", "aliveness-test/*", managers, true, unplanned(s.aliveness)},
+	}
 }
 
 func well() (any, error) { return object{"status": "ok"}, nil }
@@ -56,11 +61,11 @@ func well() (any, error) { return object{"status": "ok"}, nil }
 func ill(reason string, more object) (any, error) {
 	o := object{"status": "failed", "reason": reason}
 	maps.Copy(o, more)
-	return nil, &trouble{Status: http.StatusServiceUnavailable, Body: o}
+	return nil, &apijson.Error{Status: http.StatusServiceUnavailable, Body: o}
 }
 
 // alarms reports nodes that are short of disk space or memory: all nodes, or for local-alarms only this one.
-func (s *server) alarms(c *call) (any, error) {
+func (s healthAPI) alarms(c *call) (any, error) {
 	wholeCluster := c.arg(2) == "alarms"
 	short := map[core.NodeID]bool{s.f.Core().Self().Node: s.o.Short()}
 	if wholeCluster {
@@ -88,7 +93,7 @@ func (s *server) alarms(c *call) (any, error) {
 }
 
 // hasMajority fails on a node that cannot reach a majority, which serves little.
-func (s *server) hasMajority(c *call) (any, error) {
+func (s healthAPI) hasMajority(c *call) (any, error) {
 	if err := front.Refresh(c.Context(), s.f.Core().Cluster()); err != nil {
 		return ill("this node cannot reach a majority of the cluster", nil)
 	}
@@ -98,7 +103,7 @@ func (s *server) hasMajority(c *call) (any, error) {
 // drained reports whether a node is in what RabbitMQ calls maintenance mode.
 func drained(n *core.NodeInfo) bool { return n.Draining || n.Leaving }
 
-func (s *server) inService(c *call) (any, error) {
+func (s healthAPI) inService(c *call) (any, error) {
 	for _, n := range s.f.Core().Cluster().Nodes() {
 		if n.Self && drained(&n) {
 			return ill("this node is being drained or is shutting down", nil)
@@ -107,14 +112,14 @@ func (s *server) inService(c *call) (any, error) {
 	return s.hasMajority(c)
 }
 
-func (s *server) readyToServe(c *call) (any, error) {
+func (s healthAPI) readyToServe(c *call) (any, error) {
 	if _, err := s.belowLimit(c); err != nil {
 		return nil, err
 	}
 	return s.inService(c)
 }
 
-func (s *server) hasData(c *call) (any, error) {
+func (s healthAPI) hasData(c *call) (any, error) {
 	if _, err := s.hasMajority(c); err != nil {
 		return nil, err
 	}
@@ -124,25 +129,25 @@ func (s *server) hasData(c *call) (any, error) {
 	return well()
 }
 
-func (s *server) namedNode(c *call) (any, error) {
-	switch n := s.nodeNamed(c.arg(2)); {
+func (s healthAPI) namedNode(c *call) (any, error) {
+	switch n := s.ops.NodeNamed(c.arg(2)); {
 	case n == nil:
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	case !n.Reachable():
 		return ill("node "+c.arg(2)+" is down or unreachable", nil)
 	}
 	return s.hasMajority(c)
 }
 
-func (s *server) own() []listener {
+func (s healthAPI) own() []listener {
 	self := s.f.Core().Self().Node
-	return slices.DeleteFunc(s.allListeners(), func(l listener) bool { return l.node != self })
+	return slices.DeleteFunc(overviewAPI(s).allListeners(), func(l listener) bool { return l.node != self })
 }
 
-func (s *server) portListener(c *call) (any, error) {
+func (s healthAPI) portListener(c *call) (any, error) {
 	port, err := strconv.Atoi(c.arg(3))
 	if err != nil {
-		return nil, bad("Invalid port")
+		return nil, apijson.Bad("Invalid port")
 	}
 	ports := []int{}
 	for _, l := range s.own() {
@@ -160,7 +165,7 @@ var sameProtocol = map[string]string{"amqp091": "amqp", "amqp0.9.1": "amqp", "am
 	"distribution": "clustering", "management": "http", "mqtt3.1": "mqtt", "mqtt3.1.1": "mqtt", "mqtt31": "mqtt",
 	"mqtt311": "mqtt", "mqtt5": "mqtt", "stomp1.0": "stomp", "stomp1.1": "stomp", "stomp1.2": "stomp"}
 
-func (s *server) protocolListener(c *call) (any, error) {
+func (s healthAPI) protocolListener(c *call) (any, error) {
 	have := []string{}
 	for _, l := range s.own() {
 		have = append(have, l.protocol)
@@ -174,7 +179,7 @@ func (s *server) protocolListener(c *call) (any, error) {
 }
 
 // surveys returns a function that returns the survey of a stream's leader.
-func (s *server) surveys(c *call) func(*core.Stream) *core.Survey {
+func (s healthAPI) surveys(c *call) func(*core.Stream) *core.Survey {
 	if s.o.Survey != nil {
 		if all, err := s.o.Survey(); err == nil {
 			return all.Leaders(c.Context())
@@ -185,7 +190,7 @@ func (s *server) surveys(c *call) func(*core.Stream) *core.Survey {
 
 // critical returns the queues of some kinds that have a replica here, and for which the forecast
 // without this node is bad.
-func (s *server) critical(c *call, bad func(forecast.Forecast) bool, kinds ...string) []object {
+func (s healthAPI) critical(c *call, bad func(forecast.Forecast) bool, kinds ...string) []object {
 	leader := s.surveys(c)
 	self, seen := []core.NodeID{s.f.Core().Self().Node}, forecast.NewSurveyedOutlook(s.f.Core().Cluster().Nodes(), leader)
 	all := []object{}
@@ -199,7 +204,7 @@ func (s *server) critical(c *call, bad func(forecast.Forecast) bool, kinds ...st
 	return all
 }
 
-func (s *server) quorumCritical(c *call) (any, error) {
+func (s healthAPI) quorumCritical(c *call) (any, error) {
 	if len(s.f.Core().Cluster().Nodes()) == 1 {
 		return object{"status": "ok", "reason": "single node cluster"}, nil
 	}
@@ -216,7 +221,7 @@ func (s *server) quorumCritical(c *call) (any, error) {
 }
 
 // criticalForMetadata reports whether the cluster metadata would have no majority without this node.
-func (s *server) criticalForMetadata(c *call) bool {
+func (s healthAPI) criticalForMetadata(c *call) bool {
 	surveys := s.surveys(c)
 	nodes := s.f.Core().Cluster().Nodes()
 	for _, n := range nodes {
@@ -228,7 +233,7 @@ func (s *server) criticalForMetadata(c *call) bool {
 	return false
 }
 
-func (s *server) mirrorCritical(c *call) (any, error) {
+func (s healthAPI) mirrorCritical(c *call) (any, error) {
 	if len(s.f.Core().Cluster().Nodes()) == 1 {
 		return object{"status": "ok", "reason": "single node cluster"}, nil
 	}
@@ -240,7 +245,7 @@ func (s *server) mirrorCritical(c *call) (any, error) {
 		object{"queues": qs})
 }
 
-func (s *server) belowLimit(*call) (any, error) {
+func (s healthAPI) belowLimit(*call) (any, error) {
 	open, limit := s.f.ConnectionUsage()
 	o := object{"limit": "infinity", "connections": open}
 	if limit >= 0 {
@@ -253,7 +258,7 @@ func (s *server) belowLimit(*call) (any, error) {
 }
 
 // targetSize fails while a member of the cluster is down: the target is the number of members.
-func (s *server) targetSize(*call) (any, error) {
+func (s healthAPI) targetSize(*call) (any, error) {
 	online, target := 0, 0
 	for _, n := range s.f.Core().Cluster().Nodes() {
 		if target++; n.Reachable() {
@@ -269,7 +274,7 @@ func (s *server) targetSize(*call) (any, error) {
 }
 
 // leaderless finds quorum queues that nobody leads.
-func (s *server) leaderless(c *call) (any, error) {
+func (s healthAPI) leaderless(c *call) (any, error) {
 	host, pattern := "", ".*"
 	for i, p := range c.path {
 		switch {
@@ -281,10 +286,10 @@ func (s *server) leaderless(c *call) (any, error) {
 	}
 	re, err := pcre.Compile(pattern)
 	if err != nil {
-		return nil, bad("Invalid pattern: " + pattern)
+		return nil, apijson.Bad("Invalid pattern: " + pattern)
 	}
 	if host != "" && !s.f.View().HasHost(host) {
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	}
 	seen, qs := s.outlook(), []object{}
 	for _, q := range s.f.View().Queues(host) {
@@ -302,8 +307,8 @@ func (s *server) leaderless(c *call) (any, error) {
 // alivenessQueue is what the test sends one message through.
 const alivenessQueue = "aliveness-test"
 
-func (s *server) aliveness(c *call) (any, error) {
-	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
+func (s healthAPI) aliveness(c *call) (any, error) {
+	ctx, cancel := context.WithTimeout(c.Context(), operations.Timeout)
 	defer cancel()
 	v, err := front.WithMajority(ctx, s.f.Core().Cluster(), func(ctx context.Context) (any, error) { return s.roundTrip(ctx, c) })
 	if front.IsAlone(err) || errors.Is(err, context.DeadlineExceeded) {
@@ -313,7 +318,7 @@ func (s *server) aliveness(c *call) (any, error) {
 }
 
 // roundTrip publishes a message to alivenessQueue and gets it back.
-func (s *server) roundTrip(ctx context.Context, c *call) (any, error) {
+func (s healthAPI) roundTrip(ctx context.Context, c *call) (any, error) {
 	d := amqp091.OpenLocal(s.f, c.Principal, c.arg(1), c.info())
 	defer d.Close()
 	if _, err := d.Call(ctx, &wire.QueueDeclare{Queue: alivenessQueue}); err != nil {

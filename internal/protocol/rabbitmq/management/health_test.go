@@ -69,7 +69,7 @@ func TestEveryHealthCheckCanFail(t *testing.T) {
 			})
 		}},
 	}
-	for _, r := range healthRoutes {
+	for _, r := range (healthAPI{}).routes() {
 		covered := false
 		for path := range faults {
 			covered = covered || fits(r.path, strings.Split(path, "/"))

@@ -4,9 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"log/slog"
 	"math"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +17,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/schema"
 	"trine/internal/service/auth"
 )
 
@@ -89,7 +90,8 @@ func TestImportGivesWayToActiveClients(t *testing.T) {
 		defer b.Close()
 		quiet := slog.New(slog.DiscardHandler)
 		var messages atomic.Uint64
-		api := New(amqp091.New(b, amqp091.Options{Log: quiet}), Options{Log: quiet, Activity: func() uint64 { return messages.Add(1) }})
+		api := New(amqp091.New(b, amqp091.Options{Log: quiet}), Options{Log: quiet})
+		api.ops.Activity = func() uint64 { return messages.Add(1) }
 		defer api.Close()
 		var queues []object
 		for i := range 100 {
@@ -98,7 +100,7 @@ func TestImportGivesWayToActiveClients(t *testing.T) {
 		file, _ := json.Marshal(object{"queues": queues})
 		imported := make(chan error)
 		go func() {
-			_, err := api.ImportIfChanged(t.Context(), "file", file)
+			_, err := schema.ImportIfChanged(t.Context(), api.ops, "file", file)
 			imported <- err
 		}()
 		synctest.Wait()
@@ -133,7 +135,7 @@ func TestFilesThatAreNotDefinitionsAreRejected(t *testing.T) {
 		if code, v := ask(t, s.api, "POST", "/api/definitions", file); code != 400 || !strings.Contains(fmt.Sprint(v), want) {
 			t.Errorf("POST %s: status %d, %v; want 400 and %q", file, code, v, want)
 		}
-		if err := CheckDefinitions([]byte(file)); err == nil || !strings.Contains(err.Error(), want) {
+		if err := schema.CheckDefinitions([]byte(file)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("check of %s: %v; want %q", file, err, want)
 		}
 	}
@@ -158,7 +160,7 @@ func TestFailedImportNamesTheEntry(t *testing.T) {
 		{binding, `binding from exchange "h" to queue "q" with key "abc" in virtual host "/"`, false},
 		{`{"vhosts":[{"name":"v","default_queue_type":"none"}]}`, `virtual host "v"`, false},
 		{`{"queues":[{"name":"q","vhost":"none"}]}`, `queue "q" in virtual host "none"`, true},
-		{`{"permissions":[{"user":"u","vhost":"/"}]}`, `permissions of user "u" in virtual host "/"`, true},
+		{`{"permissions":[{"user":"u","vhost":"/","configure":"","write":"","read":""}]}`, `permissions of user "u" in virtual host "/"`, true},
 	} {
 		code, v := ask(t, s.api, "POST", "/api/definitions", c.file)
 		if code != 400 || strings.Contains(fmt.Sprint(v), c.entry) == c.verbatim {
@@ -167,15 +169,14 @@ func TestFailedImportNamesTheEntry(t *testing.T) {
 		if !strings.Contains(strings.ReplaceAll(log.String(), `\"`, `"`), c.entry) {
 			t.Errorf("%s is not in the log: %s", c.entry, &log)
 		}
-		if _, err := s.api.ImportIfChanged(t.Context(), "file", []byte(c.file)); core.KindOf(err) != core.Invalid || !strings.Contains(err.Error(), c.entry) {
+		if _, err := schema.ImportIfChanged(t.Context(), s.api.ops, "file", []byte(c.file)); core.KindOf(err) != core.Invalid || !strings.Contains(err.Error(), c.entry) {
 			t.Errorf("%s: import at startup returned %v", c.entry, err)
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	c := internalCall(ctx)
-	c.Body = io.NopCloser(strings.NewReader(binding))
-	if _, err := s.api.importAll(c); err == nil || !strings.Contains(log.String(), "was canceled") {
+	c := &call{Request: httptest.NewRequestWithContext(ctx, "POST", "/api/definitions", strings.NewReader(binding))}
+	if _, err := (definitionAPI{s.api}).importDefinitions(c); err == nil || !strings.Contains(log.String(), "was canceled") {
 		t.Errorf("canceled import returned %v and logged %s", err, &log)
 	}
 }
@@ -200,11 +201,11 @@ func TestImportSkipsExistingBindings(t *testing.T) {
 	b := object{"source": "amq.headers", "vhost": "/", "destination": "q", "destination_type": "queue", "routing_key": "k",
 		"arguments": object{"color": "red", "size": "large"}}
 	s.want(204, "POST", "definitions", object{"queues": []object{{"name": "q", "vhost": "/"}}, "bindings": []object{b}})
-	if m, err := s.api.takeBinding(b, "/"); m != nil || err != nil {
-		t.Errorf("takeBinding returned %v, %v for an existing binding, want no declaration", m, err)
+	if plan := s.plan("POST", "definitions", object{"bindings": []object{b}}); len(plan.Changes) != 0 {
+		t.Errorf("the plan for an existing binding has the changes %v", plan.Changes)
 	}
 	b["routing_key"] = "other"
-	if m, err := s.api.takeBinding(b, "/"); m == nil || err != nil {
-		t.Errorf("takeBinding returned %v, %v for a new binding, want a declaration", m, err)
+	if plan := s.plan("POST", "definitions", object{"bindings": []object{b}}); len(plan.Changes) != 1 {
+		t.Errorf("the plan for a new binding has the changes %v", plan.Changes)
 	}
 }

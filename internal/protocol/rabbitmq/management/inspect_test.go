@@ -10,6 +10,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -40,7 +41,7 @@ func TestListWaitsForASlowStreamOnlyWhileItIsHealthy(t *testing.T) {
 	}{
 		{"slow", 5 * time.Second, false, 7, 5 * time.Second},
 		{"stuck", time.Minute, false, 0, slowQueueWait},
-		{"unreachable", time.Minute, true, 0, inspectMax},
+		{"unreachable", time.Minute, true, 0, operations.InspectTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := fronttest.New(fronttest.Nodes(3))
@@ -54,9 +55,9 @@ func TestListWaitsForASlowStreamOnlyWhileItIsHealthy(t *testing.T) {
 			nodes := b.Cluster().Nodes()
 			nodes[1].Silent = c.leaderSilent
 			b.SetNodes(nodes)
-			s := &server{f: amqp091.New(slowCore{b, c.delay}, amqp091.Options{Log: slog.New(slog.DiscardHandler)})}
+			s := &operations.Service{Front: amqp091.New(slowCore{b, c.delay}, amqp091.Options{Log: slog.New(slog.DiscardHandler)})}
 			start := time.Now()
-			messages := s.inspectAll(internalCall(t.Context()), []*core.Stream{stream}, slowQueueWait)[stream.ID].Ready
+			messages := s.Inspect(t.Context(), []*core.Stream{stream}, slowQueueWait)[stream.ID].Ready
 			waited := time.Since(start)
 			if messages != c.wantMessages || waited != c.wantWait {
 				t.Errorf("%s: got %d messages after %v, want %d after %v", c.name, messages, waited, c.wantMessages, c.wantWait)
@@ -72,7 +73,7 @@ func TestQueueWithoutALeaderIsListedWithANode(t *testing.T) {
 		"trine@node2": {Kind: topology.Quorum, Stream: &core.Stream{Members: members}},
 		"trine@node3": {Kind: topology.Classic, Stream: &core.Stream{Members: members, Home: 3}},
 	} {
-		o := s.api.basic(&q, s.api.outlook())
+		o := queueAPI{s.api}.basic(&q, s.api.outlook())
 		leader, listed := o["leader"]
 		if o["node"] != want || leader != nil || !listed {
 			t.Errorf("got %v, want node %s and the leader null", o, want)

@@ -10,6 +10,7 @@ import (
 
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/operations"
 	kinds "trine/internal/protocol/rabbitmq/route"
 	"trine/tests/support/inventory"
 )
@@ -28,6 +29,7 @@ func TestInventoriesAreOfTheAnnouncedRelease(t *testing.T) {
 }
 
 func TestEveryRouteOfRabbitMQIsServedOrListed(t *testing.T) {
+	s := newStage(t)
 	placeholder := regexp.MustCompile(`:\w+`)
 	inventory.Check(t, "testdata/routes.txt", func(entry string) bool {
 		method, path, _ := strings.Cut(entry, " ")
@@ -35,16 +37,16 @@ func TestEveryRouteOfRabbitMQIsServedOrListed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		found, _ := find(c)
+		found, _ := s.api.find(c)
 		// A route that takes a fixed part of the path for a name does not count.
 		return found != nil && "/api/"+found.path == placeholder.ReplaceAllString(path, "*")
 	})
 }
 
 func TestEverySettingOfRabbitMQIsServedOrListed(t *testing.T) {
-	accepted := map[string][]string{"apply-to": targets, "exchange-type": kinds.Names(), "vhost-limit": VHostLimits,
-		"user-limit": UserLimits, "component": components}
-	accepted["policy"], accepted["operator-policy"] = PolicyKeys()
+	accepted := map[string][]string{"apply-to": operations.PolicyTargets, "exchange-type": kinds.Names(), "vhost-limit": operations.VHostLimits,
+		"user-limit": operations.UserLimits, "component": operations.Components}
+	accepted["policy"], accepted["operator-policy"] = operations.PolicyKeys()
 	accepted["queue-argument"], accepted["consumer-argument"] = declare.Arguments()
 
 	// These arguments have no validation rule, so only their effects show that they are served.

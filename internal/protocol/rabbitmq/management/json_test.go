@@ -6,24 +6,26 @@ import (
 	"net/http"
 	"testing"
 
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/service/auth"
 )
 
 func TestTablesComeBackAsTheyWere(t *testing.T) {
 	const text = `{"a":[1,"x",null,true,{"y":{}}],"b":-9007199254740993,"c":1.5,"d":""}`
-	o, err := Read(bytes.NewReader([]byte(text)), "a", "d")
+	o, err := apijson.Read(bytes.NewReader([]byte(text)), "a", "d")
 	if err != nil {
 		t.Fatal(err)
 	}
-	table, err := table(o)
+	table, err := apijson.Table(o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if b, err := json.Marshal(table.Any()); err != nil || string(b) != text {
 		t.Errorf("%s, %v", b, err)
 	}
-	if _, err := Read(bytes.NewReader([]byte(text)), "a", "e"); err == nil ||
-		err.(*trouble).Status != http.StatusBadRequest {
+	if _, err := apijson.Read(bytes.NewReader([]byte(text)), "a", "e"); err == nil ||
+		err.(*apijson.Error).Status != http.StatusBadRequest {
 		t.Errorf("a key is missing: %v", err)
 	}
 }
@@ -36,9 +38,9 @@ func FuzzRequest(f *testing.F) {
 	f.Add([]byte(`{"configure":"^a","write":"(","read":".*","exchange":"x"}`))
 	f.Add([]byte(`{"a":[[[[{}]]]],"b":1e999,"c":"\u0000"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		o, err := Read(bytes.NewReader(b))
+		o, err := apijson.Read(bytes.NewReader(b))
 		check := func(err error) {
-			if e, is := err.(*trouble); err != nil && (!is || e.Status != http.StatusBadRequest) {
+			if e, is := err.(*apijson.Error); err != nil && (!is || e.Status != http.StatusBadRequest) {
 				t.Fatalf("%v", err)
 			}
 		}
@@ -46,18 +48,18 @@ func FuzzRequest(f *testing.F) {
 		if err != nil {
 			return
 		}
-		var known auth.Snapshot
-		if _, slow := o["password"]; !slow {
-			_, err = User(&known, "ann", o, false)
-			check(err)
+		u, err := operations.DecodeUser("ann", o, auth.Algorithms[0])
+		if err == nil && u.Password == "" { // hashing is slow
+			_, err = u.Change(new(auth.Snapshot))
 		}
-		_, err = Permission("ann", "/", o)
 		check(err)
-		_, err = Topic("ann", "/", o)
+		_, err = operations.DecodePermission("ann", "/", o, operations.Replace)
 		check(err)
-		_, err = table(o)
+		_, err = operations.DecodeTopicPermission("ann", "/", o, operations.Replace)
+		check(err)
+		_, err = apijson.Table(o)
 		check(err)
 		_, _ = fieldsOf(o)
-		_ = erlang(o)
+		_ = apijson.Erlang(o)
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/counters"
 	"trine/internal/util/uptime"
@@ -82,7 +83,7 @@ func lengthDetails(samples series, want span, of []topology.Count) object {
 }
 
 // totals gives what all queues hold together: those of one virtual host, or all.
-func (s *server) totals(c *call, host *string) object {
+func (s *Server) totals(c *call, host *string) object {
 	l := &s.lengths
 	l.sweep.Lock()
 	defer l.sweep.Unlock()
@@ -99,7 +100,7 @@ func (s *server) totals(c *call, host *string) object {
 		}
 		l.before, l.older = l.totals, l.asked
 		l.totals, l.asked = map[string]length{}, now
-		for id, i := range s.inspectAll(c, all, inspectMax) {
+		for id, i := range s.ops.Inspect(c.Context(), all, operations.InspectTimeout) {
 			t := l.totals[of[id]]
 			l.totals[of[id]] = length{t[0] + i.Ready, t[1] + i.Lent, t[2] + i.Delayed + i.Forwarding}
 		}

@@ -1,73 +1,29 @@
 package management
 
 import (
-	"fmt"
-	"maps"
-	"slices"
+	"net/http"
 
-	"trine/internal/front"
-	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/operations"
 )
 
-// limitRoutes are the paths of this file.
-var limitRoutes = []route{
-	{"GET", "vhost-limits", managers, false, (*server).hostLimitsAll},
-	{"GET", "vhost-limits/*", managers, true, (*server).hostLimitsAll},
-	{"PUT", "vhost-limits/*/*", administrators, false, (*server).limitHost},
-	{"DELETE", "vhost-limits/*/*", administrators, false, (*server).limitHost},
-	{"GET", "user-limits", managers, false, (*server).userLimitsAll},
-	{"GET", "user-limits/*", managers, false, (*server).userLimitsAll},
-	{"PUT", "user-limits/*/*", administrators, false, (*server).limitUser},
-	{"DELETE", "user-limits/*/*", administrators, false, (*server).limitUser},
-}
+// limitAPI has the handlers for limits.
+type limitAPI struct{ *Server }
 
-// VHostLimits are the limits that a virtual host may have.
-var VHostLimits = []string{topology.ConnectionsMax, topology.QueuesMax}
-
-// limitsComponent is the component of the runtime parameter that is another name for a virtual host's limits.
-const limitsComponent = "vhost-limits"
-
-// checkHostLimits validates the value of a vhost-limits parameter.
-func checkHostLimits(value any) error {
-	limits, ok := value.(object)
-	if list, isList := value.([]any); !ok && (!isList || len(list) > 0) { // RabbitMQ exports an empty object as []
-		return bad("Validation failed\n\nlimits should be an object, actually was " + erlang(value) + "\n")
-	}
-	for _, name := range slices.Sorted(maps.Keys(limits)) {
-		if !slices.Contains(VHostLimits, name) {
-			return unknownLimit(name, limits[name])
-		}
-		if _, ok := number(limits, name); !ok {
-			return invalidLimit(name, limits[name])
-		}
-	}
-	return nil
-}
-
-func unknownLimit(name string, value any) error {
-	return bad(fmt.Sprintf("Validation failed\n\nUnrecognised terms [{<<%q>>,%s}] in limits\n", name, erlang(value)))
-}
-
-func invalidLimit(name string, value any) error {
-	return bad(fmt.Sprintf("Validation failed\n\n%s should be a number, actually was %s\n", name, erlang(value)))
-}
-
-// setHostLimits applies limits that checkHostLimits has accepted. With replace, it removes those that are not named.
-func setHostLimits(tx *front.Tx, host string, limits object, replace bool) {
-	changed := map[string]*int{}
-	for _, name := range VHostLimits {
-		if n, ok := number(limits, name); ok {
-			changed[name] = &n
-		} else if replace {
-			changed[name] = nil
-		}
-	}
-	if len(changed) > 0 {
-		topology.LimitHost(tx, host, changed)
+func (s limitAPI) routes() []route {
+	return []route{
+		{"GET", "vhost-limits", managers, false, s.hostLimitsAll},
+		{"GET", "vhost-limits/*", managers, true, s.hostLimitsAll},
+		{"PUT", "vhost-limits/*/*", administrators, false, change(s.Server, s.limitHost)},
+		{"DELETE", "vhost-limits/*/*", administrators, false, change(s.Server, s.limitHost)},
+		{"GET", "user-limits", managers, false, s.userLimitsAll},
+		{"GET", "user-limits/*", managers, false, s.userLimitsAll},
+		{"PUT", "user-limits/*/*", administrators, false, change(s.Server, s.limitUser)},
+		{"DELETE", "user-limits/*/*", administrators, false, change(s.Server, s.limitUser)},
 	}
 }
 
-func (s *server) hostLimitsAll(c *call) (any, error) {
+func (s limitAPI) hostLimitsAll(c *call) (any, error) {
 	all := []object{}
 	for _, h := range s.f.View().Hosts() {
 		if (len(c.path) < 2 || h.Name == c.arg(1)) && len(h.Limits) > 0 && s.sees(c, h.Name) {
@@ -77,45 +33,10 @@ func (s *server) hostLimitsAll(c *call) (any, error) {
 	return all, nil
 }
 
-// limitOf reads one limit, which a DELETE has none of.
-func (c *call) limitOf() (*int, object, error) {
-	if c.Method == "DELETE" {
-		return nil, nil, nil
-	}
-	o, err := c.body("value")
-	if err != nil {
-		return nil, nil, err
-	}
-	n, ok := number(o, "value")
-	if _, isText := o["value"].(string); isText || !ok {
-		return nil, o, nil
-	}
-	return &n, o, nil
-}
-
-func (s *server) limitHost(c *call) (any, error) {
-	vhost, name := c.arg(1), c.arg(2)
-	if !topology.HostExists(c.tx, vhost) {
-		return nil, notFound("vhost_not_found")
-	}
-	n, o, err := c.limitOf()
-	if err != nil {
-		return nil, err
-	}
-	if o != nil && !slices.Contains(VHostLimits, name) {
-		return nil, unknownLimit(name, o["value"])
-	}
-	if o != nil && n == nil {
-		return nil, invalidLimit(name, o["value"])
-	}
-	topology.LimitHost(c.tx, vhost, map[string]*int{name: n})
-	return nil, nil
-}
-
-func (s *server) userLimitsAll(c *call) (any, error) {
-	known := s.known()
+func (s limitAPI) userLimitsAll(c *call) (any, error) {
+	known := s.ops.Users()
 	if _, there := known.Account(c.arg(1)); len(c.path) > 1 && !there {
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	}
 	all := []object{}
 	for _, a := range known.Accounts() {
@@ -126,29 +47,37 @@ func (s *server) userLimitsAll(c *call) (any, error) {
 	return all, nil
 }
 
-func (s *server) limitUser(c *call) (any, error) {
-	user, name := c.arg(1), c.arg(2)
-	known := s.known()
-	n, o, err := c.limitOf()
+// limit reads the value of the limit in the path. It is nil for a DELETE.
+func (c *call) limit(ofUser bool, mode operations.Mode) (*int, error) {
+	if c.Method == http.MethodDelete && mode != operations.Replace {
+		return nil, apijson.Bad("the parameter mode is valid only for PUT")
+	} else if c.Method == http.MethodDelete {
+		return nil, nil
+	}
+	o, err := c.body("value")
 	if err != nil {
 		return nil, err
 	}
-	if _, there := known.Account(user); !there && o == nil {
-		return nil, errNone
-	} else if !there {
-		return nil, bad([]any{"no_such_user", user})
+	n, ok := apijson.Number(o, "value")
+	_, isText := o["value"].(string)
+	return &n, operations.CheckLimit(ofUser, c.arg(2), o["value"], ok && !isText)
+}
+
+func (s limitAPI) limitHost(c *call, q putQuery) (*operations.Op, error) {
+	if err := s.entered(c, c.arg(1)); err != nil {
+		return nil, err
 	}
-	if o != nil && !slices.Contains(UserLimits, name) {
-		return nil, bad(fmt.Sprintf("Unrecognised terms [{<<%q>>,%s}] in user-limits", name,
-			erlang(o["value"])))
-	}
-	if o != nil && n == nil {
-		return nil, bad(fmt.Sprintf("%s should be a number, actually was %s", name, erlang(o["value"])))
-	}
-	ch, err := known.LimitUser(user, name, n)
+	n, err := c.limit(false, q.Mode)
 	if err != nil {
 		return nil, err
 	}
-	known.Apply(c.tx, ch)
-	return nil, nil
+	return operations.SetLimits(c.session, q.Mode, operations.Limits{VHost: c.arg(1), Values: map[string]*int{c.arg(2): n}})
+}
+
+func (s limitAPI) limitUser(c *call, q putQuery) (*operations.Op, error) {
+	n, err := c.limit(true, q.Mode)
+	if err != nil {
+		return nil, err
+	}
+	return operations.SetUserLimit(c.session, q.Mode, operations.UserLimit{User: c.arg(1), Name: c.arg(2), Value: n})
 }

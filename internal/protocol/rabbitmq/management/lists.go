@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/util/background"
 	"trine/internal/util/pcre"
 )
@@ -53,21 +54,21 @@ func (c *call) paged() (*list, error) {
 		l.size, err2 = strconv.Atoi(size)
 	}
 	if err1 != nil || err2 != nil {
-		return nil, bad("Pagination parameters are invalid")
+		return nil, apijson.Bad("Pagination parameters are invalid")
 	}
 	if l.page < 1 || l.size < 1 || l.size > pageSizeMax {
-		return nil, called(http.StatusBadRequest, "invalid_pagination_parameters",
+		return nil, apijson.NewError(http.StatusBadRequest, "invalid_pagination_parameters",
 			fmt.Sprintf("Invalid pagination parameters: page number %d, page size %s", l.page, size))
 	}
 	l.name = q.Get("name")
 	if q.Get("use_regex") == "true" && l.name != "" {
 		if len(l.name) > nameFilterMax {
-			return nil, called(http.StatusBadRequest, "invalid_pagination_parameters",
+			return nil, apijson.NewError(http.StatusBadRequest, "invalid_pagination_parameters",
 				"name filter regex is too long")
 		}
 		l.regex, err1 = pcre.Compile("(?i)" + l.name)
 		if err1 != nil { // RabbitMQ returns an empty list, which an autoscaler takes for an empty backlog
-			return nil, bad(fmt.Sprintf("invalid name filter: %s", strings.Replace(err1.Error(), "`(?i)", "`", 1)))
+			return nil, apijson.Bad(fmt.Sprintf("invalid name filter: %s", strings.Replace(err1.Error(), "`(?i)", "`", 1)))
 		}
 	}
 	return l, nil
@@ -117,7 +118,7 @@ func (l *list) reply(all []object, early []string, fill func([]object)) (any, er
 	all = slices.DeleteFunc(all, func(o object) bool { return !l.named(o) })
 	from := (l.page - 1) * l.size
 	if from > len(all) || from == len(all) && l.page > 1 {
-		return nil, called(http.StatusBadRequest, "page_out_of_range",
+		return nil, apijson.NewError(http.StatusBadRequest, "page_out_of_range",
 			fmt.Sprintf("Page out of range, page: %d page size: %d, len: %d", l.page, l.size, len(all)))
 	}
 	items := all[from:min(from+l.size, len(all))]

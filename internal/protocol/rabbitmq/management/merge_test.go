@@ -4,6 +4,8 @@ import (
 	"encoding/base64"
 	"strings"
 	"testing"
+
+	"trine/internal/protocol/rabbitmq/schema"
 )
 
 func TestMergedUsersFollowTheirOriginals(t *testing.T) {
@@ -17,7 +19,7 @@ func TestMergedUsersFollowTheirOriginals(t *testing.T) {
 	}
 	var imported map[uint64]bool
 	merge := func(lists map[string][]object) {
-		merged, err := s.api.Merge(t.Context(), "migrated", lists, imported)
+		merged, err := schema.Merge(t.Context(), s.api.ops, "migrated", lists, imported)
 		s.must(err)
 		imported = merged.Imported
 	}

@@ -5,13 +5,13 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/protocol/rabbitmq/schema"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 )
 
 func TestNewUserOrVirtualHostInheritsNothing(t *testing.T) {
 	s := newStageWithUsers(t)
-	c := internalCall(t.Context())
 	for _, kind := range []string{"users", "vhosts"} {
 		for _, how := range []string{"put", "import"} {
 			name := kind + "-" + how
@@ -25,7 +25,7 @@ func TestNewUserOrVirtualHostInheritsNothing(t *testing.T) {
 			// Earlier releases leave these after a concurrent grant and an interrupted deletion.
 			grant, err := auth.Permit(name, name, auth.Permission{Read: ".*"})
 			s.must(err)
-			s.must(s.api.update(c, front.Applying(grant, core.Change{Key: exchange.Key, Value: exchange.Value})))
+			s.must(front.AwaitUpdate(t.Context(), s.core.Cluster(), front.Applying(grant, core.Change{Key: exchange.Key, Value: exchange.Value})))
 
 			if how == "put" {
 				s.want(201, "PUT", kind+"/"+name, body)
@@ -43,18 +43,16 @@ func TestNewUserOrVirtualHostInheritsNothing(t *testing.T) {
 func TestMigratedUserHasOnlyThePermissionsFromTheSource(t *testing.T) {
 	s := newStageWithUsers(t)
 	s.want(201, "PUT", "vhosts/migrated", nil)
-	c := internalCall(t.Context())
-	everything := object{"exchange": "x", "configure": ".*", "write": ".*", "read": ".*"}
 	for _, vhost := range []string{"/", "migrated"} {
-		grant, err := Permission("ann", vhost, everything)
+		grant, err := auth.Permit("ann", vhost, auth.Permission{Configure: ".*", Write: ".*", Read: ".*"})
 		s.must(err)
-		topic, err := Topic("ann", vhost, everything)
+		topic, err := auth.PermitTopic(auth.Topic{User: "ann", Tenant: vhost, Exchange: "x", Write: ".*", Read: ".*"})
 		s.must(err)
-		s.must(s.api.update(c, front.Applying(grant, topic)))
+		s.must(front.AwaitUpdate(t.Context(), s.core.Cluster(), front.Applying(grant, topic)))
 	}
 
 	limited := []object{{"user": "ann", "exchange": "x", "configure": "a", "write": "a", "read": "a"}}
-	merged, err := s.api.Merge(t.Context(), "migrated",
+	merged, err := schema.Merge(t.Context(), s.api.ops, "migrated",
 		map[string][]object{"users": {{"name": "ann"}}, "permissions": limited, "topic_permissions": limited}, nil)
 	if err != nil || len(merged.Warnings) > 0 {
 		t.Errorf("got error %v and warnings %q, want none", err, merged.Warnings)
@@ -63,7 +61,7 @@ func TestMigratedUserHasOnlyThePermissionsFromTheSource(t *testing.T) {
 	if got := s.get("permissions/migrated/ann").(object); got["read"] != "a" {
 		t.Errorf("got permission %v, want the source's", got)
 	}
-	if got := s.api.known().Topic("ann", "migrated", "x"); got == nil || got.Read != "a" {
+	if got := s.api.ops.Users().Topic("ann", "migrated", "x"); got == nil || got.Read != "a" {
 		t.Errorf("got topic permission %v, want the source's", got)
 	}
 }

@@ -13,14 +13,18 @@ import (
 	"trine/internal/util/uptime"
 )
 
-// nodeRoutes are the paths of this file.
-var nodeRoutes = []route{
-	{"GET", "nodes", monitors, false, (*server).nodes},
-	{"GET", "nodes/*", monitors, false, (*server).node},
-	{"GET", "nodes/*/memory", monitors, false, (*server).memory},
+// nodeAPI has the handlers for nodes.
+type nodeAPI struct{ *Server }
+
+func (s nodeAPI) routes() []route {
+	return []route{
+		{"GET", "nodes", monitors, false, s.nodes},
+		{"GET", "nodes/*", monitors, false, s.node},
+		{"GET", "nodes/*/memory", monitors, false, s.memory},
+	}
 }
 
-func (s *server) allNodes(c *call) []object {
+func (s nodeAPI) allNodes(c *call) []object {
 	known := map[core.NodeID]object{}
 	for _, p := range s.gather(c, "info") {
 		known[p.Node] = p.Info
@@ -38,16 +42,16 @@ func (s *server) allNodes(c *call) []object {
 	return all
 }
 
-func (s *server) nodes(c *call) (any, error) {
+func (s nodeAPI) nodes(c *call) (any, error) {
 	return c.list(s.allNodes(c))
 }
 
-func (s *server) node(c *call) (any, error) {
+func (s nodeAPI) node(c *call) (any, error) {
 	return one(with(s.allNodes(c), "name", c.arg(1)))
 }
 
 // memory breaks a node's memory down as far as this runtime knows it.
-func (s *server) memory(c *call) (any, error) {
+func (s nodeAPI) memory(c *call) (any, error) {
 	o, err := s.node(c)
 	if err != nil {
 		return nil, err
@@ -60,7 +64,7 @@ func (s *server) memory(c *call) (any, error) {
 }
 
 // nodeInfo is what this node knows of itself.
-func (s *server) nodeInfo() object {
+func (s nodeAPI) nodeInfo() object {
 	fdTotal, fdUsed := prom.Descriptors()
 	rss := prom.Resident()
 	o := object{"os_pid": strconv.Itoa(os.Getpid()), "uptime": uptime.Since(s.since).Milliseconds(),
@@ -73,7 +77,7 @@ func (s *server) nodeInfo() object {
 		"rates_mode":         "basic", "exchange_types": exchangeTypes(), "partitions": s.apart(),
 		"auth_mechanisms": s.mechanisms(),
 		"applications":    []object{{"name": "trine", "description": "Trine", "version": s.build}},
-		"contexts":        contexts(s.own()), "enabled_plugins": []string{"rabbitmq_management"},
+		"contexts":        contexts(healthAPI(s).own()), "enabled_plugins": []string{"rabbitmq_management"},
 		"config_files": []string{}, "db_dir": s.o.Dir, "log_files": []string{},
 		"net_ticktime": 1, "cluster_links": []object{}}
 	connections, _, _ := s.f.Sizes()
@@ -88,7 +92,7 @@ func (s *server) nodeInfo() object {
 }
 
 // mechanisms lists the SASL mechanisms. EXTERNAL needs a TLS listener that verifies client certificates.
-func (s *server) mechanisms() []object {
+func (s nodeAPI) mechanisms() []object {
 	external := slices.ContainsFunc(s.o.TLS, func(l Secured) bool { return l.Protocol == protocols["amqps"] && l.CA != "" })
 	return []object{{"name": "PLAIN", "description": "SASL PLAIN", "enabled": true},
 		{"name": "AMQPLAIN", "description": "AMQPLAIN", "enabled": true},
@@ -97,7 +101,7 @@ func (s *server) mechanisms() []object {
 }
 
 // apart names the nodes that this one does not hear, though the cluster holds them alive.
-func (s *server) apart() []string {
+func (s nodeAPI) apart() []string {
 	names := []string{}
 	for _, n := range s.f.Core().Cluster().Nodes() {
 		if n.Alive && n.Silent {

@@ -1,10 +1,11 @@
 package management
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"trine/internal/core"
 	"trine/internal/service/auth"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
 )
 
 func TestStreamQueuesShowTheirMessagesAndConsumers(t *testing.T) {
@@ -67,13 +69,11 @@ func TestMessagesMoveToAnotherQueue(t *testing.T) {
 		_, err := ch.QueueDeclare(name, true, false, false, false, nil)
 		s.must(err)
 	}
-	ctx, by := t.Context(), operator("guest")
 	const n = 40
 	for i := range n {
-		s.must(s.api.Publish(ctx, by, "/", "dead", &monitor.Publishing{Key: []byte("k"), Headers: map[string]any{"n": json.Number(fmt.Sprint(i))},
-			Properties: map[string]any{"content_type": "text/plain"}, Body: fmt.Append(nil, i)}))
+		s.publishTo("dead", fmt.Sprint(i), object{"content_type": "text/plain", "headers": object{"n": i, "x-trine-key": "k"}})
 	}
-	moved, left, err := s.api.Move(ctx, by, "/", "dead", "orders", time.Now().Add(time.Minute))
+	moved, left, err := s.move("dead", "orders")
 	if moved != n || left != 0 || err != nil {
 		t.Fatalf("%d moved, %d left, %v; should be %d and 0", moved, left, err, n)
 	}
@@ -95,16 +95,16 @@ func TestWhatTheOtherQueueRefusesStays(t *testing.T) {
 	s.must(err)
 	ctx, by := t.Context(), operator("guest")
 	for range 5 {
-		s.must(s.api.Publish(ctx, by, "/", "from", &monitor.Publishing{Body: []byte("m")}))
+		s.publishTo("from", "m", object{})
 	}
-	moved, left, err := s.api.Move(ctx, by, "/", "from", "small", time.Now().Add(time.Minute))
-	if moved != 3 || left != 2 || core.KindOf(err) != core.Refused {
+	moved, left, err := s.move("from", "small")
+	if moved != 3 || left != 2 || core.KindOf(err) != core.Full || strings.Contains(err.Error(), "replicas") {
 		t.Errorf("%d moved, %d left, %v", moved, left, err)
 	}
-	if n, err := s.api.Purge(ctx, by, "/", "from"); n != 2 || err != nil {
+	if n, err := applied(s.api.PlanPurge(ctx, by, "/", "from")); n.Purged != 2 || err != nil {
 		t.Errorf("%d purged, %v, should be 2", n, err)
 	}
-	if _, _, err := s.api.Move(ctx, by, "/", "small", "none", time.Now().Add(time.Minute)); core.KindOf(err) != core.NotExist {
+	if _, _, err := s.move("small", "none"); core.KindOf(err) != core.NotExist {
 		t.Errorf("moved to a queue that is not there: %v", err)
 	}
 }
@@ -119,13 +119,13 @@ func TestMoveDisplacesNoMessageFromALimitedQueue(t *testing.T) {
 		s.must(err)
 		ctx, by := t.Context(), operator("guest")
 		for _, queue := range append(slices.Repeat([]string{"from"}, 30), "small") {
-			s.must(s.api.Publish(ctx, by, "/", queue, &monitor.Publishing{Body: []byte("mm")}))
+			s.publishTo(queue, "mm", object{})
 		}
-		moved, left, err := s.api.Move(ctx, by, "/", "from", "small", time.Now().Add(time.Minute))
-		if moved != 9 || left != 21 || core.KindOf(err) != core.Refused {
+		moved, left, err := s.move("from", "small")
+		if moved != 9 || left != 21 || core.KindOf(err) != core.Full {
 			t.Errorf("%v: moved %d and left %d (%v), want 9, 21 and a refusal", limit, moved, left, err)
 		}
-		if n, err := s.api.Purge(ctx, by, "/", "from"); n != 21 || err != nil {
+		if n, err := applied(s.api.PlanPurge(ctx, by, "/", "from")); n.Purged != 21 || err != nil {
 			t.Errorf("%v: the source has %d messages (%v), want 21", limit, n, err)
 		}
 	}
@@ -151,7 +151,7 @@ func TestOnlyAnExplicitDeliveryLimitDropsMessages(t *testing.T) {
 			c.arguments["x-queue-type"] = "quorum"
 			_, err := ch.QueueDeclare("jobs", true, false, false, false, c.arguments)
 			s.must(err)
-			s.must(s.api.Publish(ctx, by, "/", "jobs", &monitor.Publishing{Body: []byte("poison")}))
+			s.publishTo("jobs", "poison", object{})
 			for i := range 21 {
 				m, found, err := ch.Get("jobs", false)
 				if !found || err != nil {
@@ -162,11 +162,11 @@ func TestOnlyAnExplicitDeliveryLimitDropsMessages(t *testing.T) {
 			if _, found, err := ch.Get("jobs", false); found || err != nil {
 				t.Fatalf("the message was delivered beyond the limit (%v)", err)
 			}
-			requeued, err := s.api.Requeue(ctx, by, "/", "jobs")
-			for deadline := time.Now().Add(30 * time.Second); requeued < c.kept && err == nil && time.Now().Before(deadline); {
-				requeued, err = s.api.Requeue(ctx, by, "/", "jobs") // the attempt to dead-letter it comes first
+			requeued, err := applied(s.api.PlanRequeue(ctx, by, "/", "jobs"))
+			for deadline := time.Now().Add(30 * time.Second); requeued.Requeued < c.kept && err == nil && time.Now().Before(deadline); {
+				requeued, err = applied(s.api.PlanRequeue(ctx, by, "/", "jobs")) // the attempt to dead-letter it comes first
 			}
-			if _, found, _ := ch.Get("jobs", true); requeued != c.kept || found != (c.kept > 0) || err != nil {
+			if _, found, _ := ch.Get("jobs", true); requeued.Requeued != c.kept || found != (c.kept > 0) || err != nil {
 				t.Errorf("requeued %d messages (%v), want %d; delivered again: %v", requeued, err, c.kept, found)
 			}
 		})
@@ -174,3 +174,22 @@ func TestOnlyAnExplicitDeliveryLimitDropsMessages(t *testing.T) {
 }
 
 var _ monitor.Queues = (*Server)(nil)
+
+func applied[R any](op *operation.Op[R], err error) (result R, _ error) {
+	if err != nil {
+		return result, err
+	}
+	err = op.Apply(context.Background())
+	return op.Result, err
+}
+
+func (s *stage) move(from, to string) (moved, left int64, err error) {
+	result, err := applied(s.api.PlanMove(s.t.Context(), operator("guest"), "/", from, to, time.Minute))
+	return result.Moved, result.Left, err
+}
+
+func (s *stage) publishTo(queue, body string, properties object) {
+	s.t.Helper()
+	s.want(200, "POST", "exchanges/%2F/amq.default/publish",
+		object{"routing_key": queue, "payload": body, "payload_encoding": "string", "properties": properties})
+}

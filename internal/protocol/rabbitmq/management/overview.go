@@ -9,23 +9,29 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/operations"
 	kinds "trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/stream"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
-// overviewRoutes are the paths of this file.
-var overviewRoutes = []route{
-	{"GET", "overview", managers, false, (*server).overview},
-	{"GET", "version", anybody, false, (*server).version},
-	{"GET", "cluster-name", managers, false, (*server).clusterName},
-	{"PUT", "cluster-name", administrators, false, (*server).putClusterName},
-	{"GET", "extensions", managers, false, (*server).extensions},
-	{"POST", "rebalance/queues", administrators, false, (*server).rebalance},
+// overviewAPI has the handlers for the cluster as a whole.
+type overviewAPI struct{ *Server }
+
+func (s overviewAPI) routes() []route {
+	return []route{
+		{"GET", "overview", managers, false, s.overview},
+		{"GET", "version", anybody, false, s.version},
+		{"GET", "cluster-name", managers, false, s.clusterName},
+		{"PUT", "cluster-name", administrators, false, change(s.Server, s.putClusterName)},
+		{"GET", "extensions", managers, false, s.extensions},
+		{"POST", "rebalance/queues", administrators, false, change(s.Server, s.rebalance)},
+	}
 }
 
-func (s *server) overview(c *call) (any, error) {
+func (s overviewAPI) overview(c *call) (any, error) {
 	rates, err := c.span("msg_rates")
 	if err != nil {
 		return nil, err
@@ -54,10 +60,10 @@ func (s *server) overview(c *call) (any, error) {
 	return o, nil
 }
 
-func (s *server) version(*call) (any, error) { return s.f.Version(), nil }
+func (s overviewAPI) version(*call) (any, error) { return s.f.Version(), nil }
 
 // identity says who answers.
-func (s *server) identity(o object) {
+func (s overviewAPI) identity(o object) {
 	v := s.f.Version()
 	for _, k := range []string{"rabbitmq_version", "management_version", "product_version"} {
 		o[k] = v
@@ -74,7 +80,7 @@ func (s *server) identity(o object) {
 }
 
 // clusterTags returns the global parameter cluster_tags.
-func (s *server) clusterTags() object {
+func (s overviewAPI) clusterTags() object {
 	for _, p := range s.f.View().GlobalParameters() {
 		var tags object
 		if p.Name == "cluster_tags" && json.Unmarshal(p.Value, &tags) == nil && tags != nil {
@@ -119,7 +125,7 @@ type listener struct {
 	port     int
 }
 
-func (s *server) allListeners() []listener {
+func (s overviewAPI) allListeners() []listener {
 	var all []listener
 	for _, n := range s.f.Core().Cluster().Nodes() {
 		if !n.Reachable() {
@@ -153,7 +159,7 @@ func (s *server) allListeners() []listener {
 	return all
 }
 
-func (s *server) listeners() []object {
+func (s overviewAPI) listeners() []object {
 	all := []object{}
 	for _, l := range s.allListeners() {
 		all = append(all, object{"node": topology.NodeName(l.node), "protocol": l.protocol,
@@ -174,74 +180,18 @@ func contexts(listeners []listener) []object {
 	return all
 }
 
-func (s *server) clusterName(*call) (any, error) { return object{"name": s.f.ClusterName()}, nil }
+func (s overviewAPI) clusterName(*call) (any, error) { return object{"name": s.f.ClusterName()}, nil }
 
-func (s *server) putClusterName(c *call) (any, error) {
+func (s overviewAPI) extensions(*call) (any, error) { return []object{}, nil }
+
+func (s overviewAPI) putClusterName(c *call, _ noQuery) (*operations.Op, error) {
 	b, err := c.body("name")
 	if err != nil {
 		return nil, err
 	}
-	value, _ := json.Marshal(text(b, "name"))
-	c.tx.Overwrite(core.Change{Key: topology.GlobalKey(model.ClusterNameKey), Value: value})
-	return nil, nil
+	return operations.SetParameters(c.session, operations.Replace, operations.Parameter{Name: model.ClusterNameKey, Value: apijson.Text(b, "name")})
 }
 
-func (s *server) extensions(*call) (any, error) { return []object{}, nil }
-
-// rebalance moves leaders so that every node leads as many queues, as far as their
-// copies let it.
-func (s *server) rebalance(c *call) (any, error) {
-	moves := balance(s.f.View().Queues(""), s.f.Core().Cluster().Nodes())
-	for _, m := range moves {
-		err := c.do(func(told func(error)) { s.f.Core().Cluster().Move(m.stream, m.to, told) })
-		if err != nil {
-			return nil, err
-		}
-	}
-	return nil, nil
-}
-
-// move puts a stream's leadership on the first of its nodes.
-type move struct {
-	stream string
-	to     []core.NodeID
-}
-
-// balance finds who leads too much, and who of the same queue's copies leads least.
-func balance(queues []topology.QueueInfo, nodes []core.NodeInfo) []move {
-	leads := map[core.NodeID]int{}
-	for _, n := range nodes {
-		if n.Alive {
-			leads[n.Node] = 0
-		}
-	}
-	for _, q := range queues {
-		leads[q.Stream.Leader]++
-	}
-	var moves []move
-	for _, q := range queues {
-		if q.Shared {
-			continue // its owner says where it is
-		}
-		from, best := q.Stream.Leader, q.Stream.Leader
-		for _, m := range q.Stream.Members {
-			n, alive := leads[m.Node]
-			if alive && m.InSync && n < leads[best] {
-				best = m.Node
-			}
-		}
-		if from == 0 || leads[from]-leads[best] < 2 {
-			continue
-		}
-		leads[from]--
-		leads[best]++
-		to := []core.NodeID{best}
-		for _, m := range q.Stream.Members {
-			if m.Node != best {
-				to = append(to, m.Node)
-			}
-		}
-		moves = append(moves, move{q.Stream.Name, to})
-	}
-	return moves
+func (s overviewAPI) rebalance(c *call, _ noQuery) (*operations.Op, error) {
+	return operations.Rebalance(c.session), nil
 }

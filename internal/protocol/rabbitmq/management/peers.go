@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/service/auth"
@@ -66,7 +67,7 @@ type part struct {
 }
 
 // gather asks every living node for its part. This node's comes first.
-func (s *server) gather(c *call, want ...string) []part {
+func (s *Server) gather(c *call, want ...string) []part {
 	parts, withoutAMQP := s.parts(c.Context(), c.URL.Query().Has("msg_rates_age"), want...)
 	c.silent = nil
 	for _, n := range s.f.Core().Cluster().Nodes() {
@@ -83,11 +84,11 @@ func (c *call) incomplete() error {
 	if len(c.silent) == 0 {
 		return nil
 	}
-	return unavailable(fmt.Sprintf("node %s did not respond, so its connections are unknown; retry", topology.NodeName(c.silent[0])))
+	return apijson.Unavailable(fmt.Sprintf("node %s did not respond, so its connections are unknown; retry", topology.NodeName(c.silent[0])))
 }
 
 // notFound returns the error for a connection or channel that the last gather did not find.
-func (c *call) notFound() error { return cmp.Or[error](c.incomplete(), errNone) }
+func (c *call) notFound() error { return cmp.Or[error](c.incomplete(), apijson.ErrNotFound) }
 
 // first returns the first of the connections or channels that the last gather found.
 func (c *call) first(found []object) (any, error) {
@@ -98,7 +99,7 @@ func (c *call) first(found []object) (any, error) {
 }
 
 // parts returns the parts of the nodes that respond, and the nodes that have none because they do not serve AMQP.
-func (s *server) parts(ctx context.Context, samples bool, want ...string) (parts []part, withoutAMQP []core.NodeID) {
+func (s *Server) parts(ctx context.Context, samples bool, want ...string) (parts []part, withoutAMQP []core.NodeID) {
 	parts = []part{s.part(want, samples)}
 	q := url.Values{"want": {strings.Join(want, ",")}}
 	if samples {
@@ -122,7 +123,7 @@ func (s *server) parts(ctx context.Context, samples bool, want ...string) (parts
 }
 
 // peer answers other nodes; false: the request is none of theirs.
-func (s *server) peer(w http.ResponseWriter, r *http.Request) bool {
+func (s *Server) peer(w http.ResponseWriter, r *http.Request) bool {
 	if r.URL.Path != partPath && r.URL.Path != closePath {
 		return false
 	}
@@ -145,42 +146,42 @@ func (s *server) peer(w http.ResponseWriter, r *http.Request) bool {
 }
 
 // part gives this node's.
-func (s *server) part(want []string, samples bool) part {
+func (s *Server) part(want []string, samples bool) part {
 	p := part{Node: s.f.Core().Self().Node}
 	s.f.CollectCounters(nil)
 	for _, w := range want {
 		switch w {
 		case "info":
-			p.Info = s.nodeInfo()
+			p.Info = nodeAPI{s}.nodeInfo()
 		case "alarms":
 			p.MemoryAlarm = s.o.Short()
 		case "connections":
-			p.Connections = s.ownConnections()
+			p.Connections = connectionAPI{s}.ownConnections()
 		case "channels":
-			p.Channels = s.ownChannels(samples)
+			p.Channels = connectionAPI{s}.ownChannels(samples)
 		case "consumers":
-			p.Consumers = s.ownConsumers()
+			p.Consumers = connectionAPI{s}.ownConsumers()
 		case "queues":
 			p.Queues = s.sampler.stats(s.f.View().EachQueue, samples)
 		case "exchanges":
 			p.Exchanges = s.sampler.stats(s.f.View().EachExchange, samples)
 		case "transfers":
-			p.Transfers = s.ownTransfers()
+			p.Transfers = transferAPI{s}.ownTransfers()
 		case "totals":
 			p.Total, p.Churn = s.sampler.node(samples)
 			p.Connected, p.Opened, p.Consuming = s.f.Sizes()
 		case "stream-publishers":
-			p.StreamClients = s.ownStreamPublishers()
+			p.StreamClients = streamAPI{s}.ownStreamPublishers()
 		case "stream-consumers":
-			p.StreamClients = s.ownStreamConsumers()
+			p.StreamClients = streamAPI{s}.ownStreamConsumers()
 		case "logins":
-			p.Logins = s.ownLogins()
+			p.Logins = loginAPI{s}.ownLogins()
 		default:
 			if id, ok := strings.CutPrefix(w, wantReplica); ok {
-				p.Replica = s.ownReplica(id)
+				p.Replica = replicaAPI{s}.ownReplica(id)
 			}
 			if connection, ok := strings.CutPrefix(w, wantSessions); ok {
-				p.Sessions = s.ownSessions(connection)
+				p.Sessions = connectionAPI{s}.ownSessions(connection)
 			}
 		}
 	}

@@ -1,41 +1,31 @@
 package management
 
 import (
-	"cmp"
-	"encoding/json"
-	"fmt"
-	"maps"
-	"regexp"
-	"slices"
-	"strings"
-
-	"trine/internal/protocol/rabbitmq/topology"
-	"trine/internal/util/pcre"
+	"trine/internal/protocol/rabbitmq/operations"
 )
 
-// policyRoutes are the paths of this file.
-var policyRoutes = []route{
-	{"GET", "policies", managers, false, (*server).policies},
-	{"GET", "policies/*", managers, true, (*server).policies},
-	{"GET", "policies/*/*", managers, true, (*server).policy},
-	{"PUT", "policies/*/*", policymakers, true, (*server).putPolicy},
-	{"DELETE", "policies/*/*", policymakers, true, (*server).clearPolicy},
-	{"GET", "operator-policies", managers, false, (*server).policies},
-	{"GET", "operator-policies/*", managers, true, (*server).policies},
-	{"GET", "operator-policies/*/*", managers, true, (*server).policy},
-	{"PUT", "operator-policies/*/*", administrators, true, (*server).putPolicy},
-	{"DELETE", "operator-policies/*/*", administrators, true, (*server).clearPolicy},
+// policyAPI has the handlers for policies.
+type policyAPI struct{ *Server }
+
+func (s policyAPI) routes() []route {
+	return []route{
+		{"GET", "policies", managers, false, s.policies},
+		{"GET", "policies/*", managers, true, s.policies},
+		{"GET", "policies/*/*", managers, true, s.policy},
+		{"PUT", "policies/*/*", policymakers, true, put(s.Server, s.putPolicy)},
+		{"DELETE", "policies/*/*", policymakers, true, change(s.Server, s.clearPolicy)},
+		{"GET", "operator-policies", managers, false, s.policies},
+		{"GET", "operator-policies/*", managers, true, s.policies},
+		{"GET", "operator-policies/*/*", managers, true, s.policy},
+		{"PUT", "operator-policies/*/*", administrators, true, put(s.Server, s.putPolicy)},
+		{"DELETE", "operator-policies/*/*", administrators, true, change(s.Server, s.clearPolicy)},
+	}
 }
 
 // ofOperator says whether a path is about operators' policies.
 func (c *call) ofOperator() bool { return c.path[0] == "operator-policies" }
 
-func policyObject(p *topology.Policy) object {
-	return object{"vhost": p.VHost, "name": p.Name, "pattern": p.Pattern, "apply-to": cmp.Or(p.ApplyTo, "all"),
-		"priority": p.Priority, "definition": p.Definition}
-}
-
-func (s *server) listPolicies(c *call, host string) []object {
+func (s policyAPI) listPolicies(c *call, host string) []object {
 	list := s.f.View().Policies(host)
 	if c.ofOperator() {
 		list = s.f.View().OperatorPolicies(host)
@@ -43,209 +33,30 @@ func (s *server) listPolicies(c *call, host string) []object {
 	all := []object{}
 	for i := range list {
 		if host != "" || s.sees(c, list[i].VHost) {
-			all = append(all, policyObject(&list[i]))
+			all = append(all, operations.EncodePolicy(&list[i]))
 		}
 	}
 	sortBy(all, "vhost", "name")
 	return all
 }
 
-func (s *server) policies(c *call) (any, error) {
+func (s policyAPI) policies(c *call) (any, error) {
 	return c.list(s.listPolicies(c, c.arg(1)))
 }
 
-func (s *server) policy(c *call) (any, error) {
+func (s policyAPI) policy(c *call) (any, error) {
 	return one(with(s.listPolicies(c, c.arg(1)), "name", c.arg(2)))
 }
 
-// putPolicy sets a policy: 201 where it is new, 204 where it was there.
-func (s *server) putPolicy(c *call) (any, error) {
-	b, err := c.body("pattern", "definition")
+func (s policyAPI) putPolicy(c *call, q putQuery) (*operations.Op, error) {
+	b, err := c.fields(q.Mode, "pattern", "definition")
 	if err != nil {
 		return nil, err
 	}
-	if why := checkPolicy(b, c.ofOperator()); why != "" {
-		why = "Validation failed\n\n" + why + "\n"
-		if !c.ofOperator() { // RabbitMQ escapes these, and not the operators'
-			why = strings.NewReplacer("<", "&lt;", ">", "&gt;").Replace(why)
-		}
-		return nil, bad(why)
-	}
-	existed := len(with(s.listPolicies(c, c.arg(1)), "name", c.arg(2))) > 0
-	return putResult(existed, s.setPolicy(c.tx, c.arg(1), c.arg(2), b, c.ofOperator()))
+	return operations.ChangePolicies(c.Context(), c.session, q.Mode,
+		operations.Policy{VHost: c.arg(1), Name: c.arg(2), Operator: c.ofOperator(), Fields: b})
 }
 
-func (s *server) clearPolicy(c *call) (any, error) {
-	if _, err := s.policy(c); err != nil {
-		return nil, err
-	}
-	key := topology.PolicyKey(c.arg(1), c.arg(2))
-	if c.ofOperator() {
-		key = topology.OperatorKey(c.arg(1), c.arg(2))
-	}
-	c.tx.DeleteUnchanged(key)
-	return nil, nil
-}
-
-// setting is a key that a policy may have: how RabbitMQ calls its value where the
-// value is not as it must be, whether operators may set it too, and what it must be.
-type setting struct {
-	called   string
-	operator bool
-	ok       func(v any) bool
-}
-
-func isText(v any) bool { _, ok := v.(string); return ok }
-
-func atLeast(min int64) func(any) bool {
-	return func(v any) bool {
-		n, ok := v.(json.Number)
-		if !ok {
-			return false
-		}
-		i, err := n.Int64()
-		return err == nil && i >= min
-	}
-}
-
-func among(names ...string) func(any) bool {
-	return func(v any) bool { s, ok := v.(string); return ok && slices.Contains(names, s) }
-}
-
-var age = regexp.MustCompile(`^[0-9]+[YMDhms]$`)
-
-// settings are all keys. Those of mirrored queues are RabbitMQ 3.13's; those that begin
-// with trine- are Trine's own.
-var settings = map[string]setting{
-	"alternate-exchange":            {"alternate exchange name", false, isText},
-	"consumer-timeout":              {"consumer timeout", false, atLeast(0)},
-	"consumer-disconnected-timeout": {"consumer disconnected timeout", false, atLeast(0)},
-	"delayed-retry-type":            {"delayed retry type. Must be one of: all, failed, returned, disabled", true, among(topology.RetryTypes...)},
-	"delayed-retry-min":             {"delayed retry minimum delay. Must be a positive integer", true, atLeast(1)},
-	"delayed-retry-max":             {"delayed retry maximum delay. Must be a positive integer", true, atLeast(1)},
-	"dead-letter-exchange":          {"dead letter exchange name", false, isText},
-	"dead-letter-routing-key":       {"dead letter routing key", false, isText},
-	"dead-letter-strategy":          {"dead letter strategy", false, among("at-most-once", "at-least-once")},
-	"message-ttl":                   {"message TTL", true, atLeast(0)},
-	"expires":                       {"queue expiry", true, atLeast(1)},
-	"max-length":                    {"maximum length", true, atLeast(0)},
-	"max-length-bytes":              {"maximum length in bytes", true, atLeast(0)},
-	"max-in-memory-length":          {"maximum memory in bytes", true, atLeast(0)},
-	"max-in-memory-bytes":           {"maximum memory in bytes", true, atLeast(0)},
-	"queue-mode":                    {"queue-mode value", false, among("default", "lazy")},
-	"queue-version":                 {"queue-version value", true, atLeast(1)},
-	"overflow":                      {"overflow value", true, among("drop-head", "reject-publish", "reject-publish-dlx")},
-	"delivery-limit":                {"delivery limit", true, atLeast(-1 << 31)},
-	"max-age":                       {"max age", false, func(v any) bool { s, ok := v.(string); return ok && age.MatchString(s) }},
-	"queue-leader-locator":          {"queue leader locator value", false, among("client-local", "balanced", "random", "least-leaders")},
-	"queue-master-locator":          {"queue master locator", false, among("client-local", "min-masters", "random")},
-	"initial-cluster-size":          {"cluster size", false, atLeast(0)},
-	"target-group-size":             {"target group size", true, atLeast(0)},
-	"stream-max-segment-size-bytes": {"segment size", false, atLeast(0)},
-	"stream-filter-size-bytes":      {"filter size. Valid range is 16-255", false, atLeast(16)},
-	"federation-upstream":           {"federation upstream name", false, isText},
-	"federation-upstream-set":       {"federation upstream set name", false, isText},
-	"federation-upstream-pattern":   {"federation upstream pattern", false, isText},
-	"ha-mode":                       {"ha-mode value", false, among("all", "exactly", "nodes")},
-	"ha-params": {"ha-params value", false, func(v any) bool {
-		_, list := v.([]any)
-		return list || atLeast(1)(v)
-	}},
-	"ha-sync-mode":           {"ha-sync-mode value", false, among("manual", "automatic")},
-	"ha-sync-batch-size":     {"ha-sync-batch-size value", false, atLeast(1)},
-	"ha-promote-on-failure":  {"ha-promote-on-failure value", false, among("always", "when-synced")},
-	"ha-promote-on-shutdown": {"ha-promote-on-shutdown value", false, among("always", "when-synced")},
-	"trine-kind":             {"queue type", false, among("classic", "quorum")},
-	"trine-copies":           {"replication factor", false, atLeast(1)},
-	"trine-min-zones": {"number of zones; trine-min-zones must be from 1 to 7", false,
-		func(v any) bool { return atLeast(1)(v) && !atLeast(8)(v) }},
-	"remote-storage": {"remote-storage value; use true, false or delete", false,
-		func(v any) bool { return v == true || v == false || v == topology.DeleteRemote }},
-	"local-max-age": {"local-max-age; use a positive number and one of Y, M, D, h, m or s", false,
-		func(v any) bool { s, _ := v.(string); _, ok := topology.MaxAge(s); return ok }},
-	"local-max-length-bytes": {"local-max-length-bytes; use a positive number", false, atLeast(1)},
-}
-
-// PolicyKeys returns the sorted keys that policies and operator policies accept.
-func PolicyKeys() (all, operator []string) {
-	all = slices.Sorted(maps.Keys(settings))
-	return all, slices.DeleteFunc(slices.Clone(all), func(key string) bool { return !settings[key].operator })
-}
-
-// targets are what a policy may apply to.
-var targets = []string{"queues", "classic_queues", "quorum_queues", "streams", "exchanges", "all"}
-
-// checkPolicy says in RabbitMQ's words why a policy is none, or "".
-func checkPolicy(b object, operator bool) string {
-	pattern, ok := b["pattern"].(string)
-	if !ok {
-		return "pattern should be a binary but was " + erlang(b["pattern"])
-	}
-	if _, err := pcre.Compile(pattern); err != nil {
-		return fmt.Sprintf("pattern should be regular expression but is invalid: {%q,%d}",
-			strings.TrimPrefix(err.Error(), "error parsing regexp: "), len(pattern))
-	}
-	if p, ok := b["priority"]; ok {
-		if !atLeast(-1 << 31)(p) {
-			return "priority should be a number, actually was " + erlang(p)
-		}
-	}
-	if to, ok := b["apply-to"]; ok {
-		name, _ := to.(string)
-		if !slices.Contains(targets, name) {
-			return fmt.Sprintf("apply-to '%v' unrecognised; should be one of: 'queues', "+
-				"'classic_queues',  'quorum_queues', 'streams', 'exchanges', or 'all'", to)
-		}
-	}
-	d, ok := b["definition"].(object)
-	if !ok {
-		return "definition should be an object but was " + erlang(b["definition"])
-	}
-	if len(d) == 0 {
-		return "no policy provided"
-	}
-	unknown := object{}
-	for k, v := range d {
-		if s, ok := settings[k]; !ok || operator && !s.operator {
-			unknown[k] = v
-		}
-	}
-	if len(unknown) > 0 {
-		return erlang(unknown) + " are not recognised policy settings"
-	}
-	return cmp.Or(checkSettings(d), checkTiering(d, text(b, "apply-to")))
-}
-
-// checkTiering returns why a policy's keys for tiered storage would have no effect, or "".
-func checkTiering(d object, applyTo string) string {
-	switch {
-	case d["remote-storage"] != nil && applyTo != "streams":
-		return "remote-storage applies only to streams; set apply-to to 'streams'"
-	case d["remote-storage"] != true && (d["local-max-age"] != nil || d["local-max-length-bytes"] != nil):
-		return "local-max-age and local-max-length-bytes require remote-storage to be true"
-	}
-	return ""
-}
-
-func checkSettings(d object) string {
-	why := []string{}
-	for k, v := range d {
-		if s := settings[k]; !s.ok(v) {
-			why = append(why, erlang(v)+" is not a valid "+s.called)
-		}
-	}
-	if _, err := pcre.Compile(text(d, topology.UpstreamPatternKey)); err != nil {
-		why = append(why, fmt.Sprintf("%s is not a valid federation upstream pattern: %v", erlang(d[topology.UpstreamPatternKey]), err))
-	}
-	unset := func(key string) bool { return d[key] == nil }
-	if len(slices.DeleteFunc(slices.Clone(topology.FederationKeys), unset)) > 1 {
-		why = append(why, "cannot specify federation-upstream, federation-upstream-set or federation-upstream-pattern together")
-	}
-	if kind := d["delayed-retry-type"]; among("all", "failed", "returned")(kind) && unset("delayed-retry-min") {
-		why = append(why, fmt.Sprint("delayed-retry-min is required when delayed-retry-type is ", kind))
-	}
-	if len(why) == 0 {
-		return ""
-	}
-	return slices.Min(why)
+func (s policyAPI) clearPolicy(c *call, _ noQuery) (*operations.Op, error) {
+	return operations.ChangePolicies(c.Context(), c.session, operations.Replace, operations.Policy{VHost: c.arg(1), Name: c.arg(2), Operator: c.ofOperator()})
 }

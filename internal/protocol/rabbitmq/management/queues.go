@@ -1,29 +1,33 @@
 package management
 
 import (
-	"context"
 	"slices"
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front"
-	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
-	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/util/background"
 )
 
-// queueRoutes are the paths of this file.
-var queueRoutes = []route{
-	{"GET", "queues", managers, false, (*server).queues},
-	{"GET", "queues/detailed", managers, false, (*server).queues},
-	{"GET", "queues/*", managers, true, (*server).queues},
-	{"GET", "queues/*/*", managers, true, (*server).queue},
-	{"PUT", "queues/*/*", managers, true, (*server).putQueue},
-	{"DELETE", "queues/*/*", managers, true, (*server).removeQueue},
-	{"DELETE", "queues/*/*/contents", managers, true, (*server).purgeQueue},
-	{"POST", "queues/*/*/actions", administrators, true, (*server).queueAction},
-	{"GET", "users/*/queues", managers, false, (*server).queuesOfUser},
+// queueAPI has the handlers for queues.
+type queueAPI struct{ *Server }
+
+func (s queueAPI) routes() []route {
+	return []route{
+		{"GET", "queues", managers, false, s.queues},
+		{"GET", "queues/detailed", managers, false, s.queues},
+		{"GET", "queues/*", managers, true, s.queues},
+		{"GET", "queues/*/*", managers, true, s.queue},
+		{"PUT", "queues/*/*", managers, true, put(s.Server, s.putQueue)},
+		{"DELETE", "queues/*/*", managers, true, change(s.Server, s.removeQueue)},
+		{"DELETE", "queues/*/*/contents", managers, true, change(s.Server, s.purgeQueue)},
+		{"POST", "queues/*/*/actions", administrators, true, change(s.Server, s.queueAction)},
+		{"GET", "users/*/queues", managers, false, s.queuesOfUser},
+	}
 }
 
 // early are the keys of a queue that cost nothing to know.
@@ -32,7 +36,7 @@ var early = []string{"name", "vhost", "type", "durable", "auto_delete", "exclusi
 	"online", "slave_nodes", "synchronised_slave_nodes"}
 
 // basic is a queue as the catalog has it.
-func (s *server) basic(q *topology.QueueInfo, seen *forecast.Outlook) object {
+func (s queueAPI) basic(q *topology.QueueInfo, seen *forecast.Outlook) object {
 	kind := q.Kind
 	if kind == "mirrored" {
 		kind = topology.Classic
@@ -99,14 +103,9 @@ func stateOf(s *core.Stream, seen *forecast.Outlook) string {
 	return "running"
 }
 
-// outlook judges queues by the nodes as they are now.
-func (s *server) outlook() *forecast.Outlook {
-	return forecast.NewOutlook(s.f.Core().Cluster().Nodes())
-}
-
 // known are the queues that a request is about, and their counts once filled.
 type known struct {
-	s       *server
+	s       *Server
 	c       *call
 	streams map[string]*core.Stream // by virtual host, 0, name
 	single  map[core.StreamID]bool  // one active consumer at a time
@@ -121,7 +120,7 @@ func keyOf(o object) string {
 	return host + "\x00" + name
 }
 
-func (s *server) queues(c *call) (any, error) {
+func (s queueAPI) queues(c *call) (any, error) {
 	host := c.arg(1)
 	if host == "detailed" && len(c.path) == 2 && !s.f.View().HasHost(host) {
 		host = ""
@@ -130,11 +129,11 @@ func (s *server) queues(c *call) (any, error) {
 }
 
 // queuesOfUser lists the queues that a user has created.
-func (s *server) queuesOfUser(c *call) (any, error) {
+func (s queueAPI) queuesOfUser(c *call) (any, error) {
 	return s.listQueues(c, "", func(q *topology.QueueInfo) bool { return q.Creator == c.arg(1) })
 }
 
-func (s *server) listQueues(c *call, host string, include func(*topology.QueueInfo) bool) (any, error) {
+func (s queueAPI) listQueues(c *call, host string, include func(*topology.QueueInfo) bool) (any, error) {
 	l, err := c.paged()
 	if err != nil {
 		return nil, err
@@ -151,8 +150,8 @@ func (s *server) listQueues(c *call, host string, include func(*topology.QueueIn
 	return l.reply(all, early, k.fill)
 }
 
-func (s *server) listed(c *call, queues []topology.QueueInfo, include func(*topology.QueueInfo) bool) (*known, []object, error) {
-	k := &known{s: s, c: c, streams: map[string]*core.Stream{}, single: map[core.StreamID]bool{}}
+func (s queueAPI) listed(c *call, queues []topology.QueueInfo, include func(*topology.QueueInfo) bool) (*known, []object, error) {
+	k := &known{s: s.Server, c: c, streams: map[string]*core.Stream{}, single: map[core.StreamID]bool{}}
 	var err error
 	if k.rates, err = c.span("msg_rates"); err != nil {
 		return nil, nil, err
@@ -200,7 +199,7 @@ func (k *known) inspect(all []object) {
 			ask = append(ask, k.streams[keyOf(o)])
 		}
 	}
-	k.infos = k.s.inspectAll(k.c, ask, slowQueueWait)
+	k.infos = k.s.ops.Inspect(k.c.Context(), ask, slowQueueWait)
 }
 
 // fill adds what queues know and what passed through them.
@@ -217,7 +216,7 @@ func (k *known) fill(all []object) {
 		key := keyOf(o)
 		id := k.streams[key].ID
 		if i, ok := k.infos[id]; ok {
-			k.s.counts(o, id, &i, k.single[id], k.lengths)
+			queueAPI{k.s}.counts(o, id, &i, k.single[id], k.lengths)
 		}
 		stats[key].addMessageStats(o, k.rates, published, deliveries)
 	}
@@ -232,7 +231,7 @@ const (
 )
 
 // counts adds what a queue says of itself.
-func (s *server) counts(o object, id core.StreamID, i *core.QueueInfo, single bool, want span) {
+func (s queueAPI) counts(o object, id core.StreamID, i *core.QueueInfo, single bool, want span) {
 	o["messages_ready"], o["messages_unacknowledged"] = i.Ready, i.Lent
 	o["messages"], o["consumers"] = i.Messages(), len(i.Consumers)
 	if o["type"] == topology.Quorum || i.Delayed > 0 {
@@ -271,7 +270,7 @@ func deliveryLimit(n int32) any {
 	return n
 }
 
-func (s *server) queue(c *call) (any, error) {
+func (s queueAPI) queue(c *call) (any, error) {
 	var found []topology.QueueInfo
 	if q := s.f.View().Queue(c.arg(1), c.arg(2)); q != nil && !q.Reply {
 		found = append(found, s.f.View().Describe(q))
@@ -281,7 +280,7 @@ func (s *server) queue(c *call) (any, error) {
 		return nil, err
 	}
 	if len(all) == 0 {
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	}
 	o := all[0]
 	if c.URL.Query().Get("disable_stats") == "true" {
@@ -301,8 +300,8 @@ func (s *server) queue(c *call) (any, error) {
 }
 
 // detail adds who consumes from a queue.
-func (s *server) detail(c *call, o object) {
-	o["consumer_details"] = slices.DeleteFunc(s.allConsumers(c), func(cs object) bool {
+func (s queueAPI) detail(c *call, o object) {
+	o["consumer_details"] = slices.DeleteFunc(connectionAPI(s).allConsumers(c), func(cs object) bool {
 		return dotted(cs, "queue.name") != o["name"] || dotted(cs, "queue.vhost") != o["vhost"]
 	})
 	o["incoming"], o["deliveries"] = []object{}, []object{}
@@ -317,91 +316,51 @@ func (s *server) detail(c *call, o object) {
 	}
 }
 
-// putQueue declares a queue: 201 where it is new, 204 where it was there.
-func (s *server) putQueue(c *call) (any, error) {
-	b, err := c.body()
+func (s queueAPI) putQueue(c *call, query putQuery) (*operations.Op, error) {
+	o, err := c.body()
 	if err != nil {
 		return nil, err
 	}
-	args, err := table(b["arguments"])
+	q, err := operations.DecodeQueue(c.arg(1), c.arg(2), o)
 	if err != nil {
 		return nil, err
 	}
-	if len(c.arg(2)) > wire.ShortMax {
-		return nil, bad("queue name is too long")
+	if old := s.f.View().Queue(q.VHost, q.Name); old != nil && query.Mode == operations.Alter {
+		keep(o, "durable", &q.Durable, old.Durable)
+		keep(o, "auto_delete", &q.AutoDelete, old.AutoDelete)
+		keep(o, "arguments", &q.Arguments, old.Arguments)
 	}
-	there := s.f.View().Queue(c.arg(1), c.arg(2)) != nil
-	err = s.direct(c, &wire.QueueDeclare{Queue: c.arg(2), Durable: flag(b, "durable"),
-		AutoDelete: flag(b, "auto_delete"), Arguments: args})
-	if q := s.f.View().Queue(c.arg(1), c.arg(2)); err == nil && !there && q != nil {
-		err = s.place(c, q.Stream, text(b, "node"))
-	}
-	return putResult(there, err)
+	return operations.DeclareQueueOn(c.Context(), c.session, query.Mode, q, apijson.Text(o, "node"))
 }
 
-// place makes the named node the leader of a new queue. Names of other clusters' nodes, which scripts written
-// for RabbitMQ send, leave the queue where it is.
-func (s *server) place(c *call, q *core.Stream, node string) error {
-	n := s.nodeNamed(node)
-	if n == nil || n.Node == q.Leader {
-		return nil
-	}
-	to := []core.NodeID{n.Node}
-	for _, m := range q.Members {
-		if m.Node != n.Node && len(to) < len(q.Members) {
-			to = append(to, m.Node)
-		}
-	}
-	// Listing the followers too would fix their nodes, and exclude the queue from automatic repair. Without the
-	// policy, a shorter list would lower the replication factor.
-	return s.update(c, func(tx *front.Tx) error {
-		if current := tx.Stream(q.Name); current != nil && current.ID == q.ID {
-			tx.Alter(q, core.Alteration{Policy: &current.Policy, At: to[:min(len(to), max(1, len(q.At)))]})
-		}
-		return nil
-	})
+type deleteQueueQuery struct {
+	IfEmpty  bool `query:"if-empty"`
+	IfUnused bool `query:"if-unused"`
 }
 
-// direct carries out one method for the user.
-func (s *server) direct(c *call, m wire.Method) error {
-	d := amqp091.OpenLocal(s.f, c.Principal, c.arg(1), c.info())
-	defer d.Close()
-	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
-	defer cancel()
-	_, err := d.Call(ctx, m)
-	return fromBroker(err)
+func (s queueAPI) removeQueue(c *call, q deleteQueueQuery) (*operations.Op, error) {
+	return operations.DeleteQueue(c.Context(), c.session, c.arg(1), model.QueueDeletion{Name: c.arg(2), IfUnused: q.IfUnused, IfEmpty: q.IfEmpty})
 }
 
-func (s *server) removeQueue(c *call) (any, error) {
+func (s queueAPI) purgeQueue(c *call, _ noQuery) (*operations.Op, error) {
+	op, err := operations.PurgeQueue(c.Context(), c.session, operations.Queue{VHost: c.arg(1), Name: c.arg(2)})
+	if err != nil {
+		return nil, err
+	}
+	return &operations.Op{Steps: op.Steps}, nil
+}
+
+// queueAction has nothing to do, because mirrors synchronize automatically.
+func (s queueAPI) queueAction(c *call, _ noQuery) (*operations.Op, error) {
 	if s.f.View().Queue(c.arg(1), c.arg(2)) == nil {
-		return nil, errNone
-	}
-	q := c.URL.Query()
-	return nil, s.direct(c, &wire.QueueDelete{Queue: c.arg(2), IfUnused: q.Get("if-unused") == "true",
-		IfEmpty: q.Get("if-empty") == "true"})
-}
-
-func (s *server) purgeQueue(c *call) (any, error) {
-	if s.f.View().Queue(c.arg(1), c.arg(2)) == nil {
-		return nil, errNone
-	}
-	return nil, s.direct(c, &wire.QueuePurge{Queue: c.arg(2)})
-}
-
-// queueAction refuses: mirrors fill by themselves, so that sync and cancel_sync have
-// nothing to do, as in RabbitMQ since it has no mirrors.
-func (s *server) queueAction(c *call) (any, error) {
-	if s.f.View().Queue(c.arg(1), c.arg(2)) == nil {
-		return nil, notFound("queue_not_found")
+		return nil, apijson.NotFound("queue_not_found")
 	}
 	b, err := c.body("action")
 	if err != nil {
 		return nil, err
 	}
-	switch a := text(b, "action"); a {
-	case "sync", "cancel_sync":
-		return nil, nil
-	default:
-		return nil, bad([]string{"unknown", a})
+	if action := apijson.Text(b, "action"); action != "sync" && action != "cancel_sync" {
+		return nil, apijson.Bad([]string{"unknown", action}).Explain(core.Invalid, "unknown action %q (use sync or cancel_sync)", action)
 	}
+	return new(operations.Op), nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -25,7 +26,7 @@ func (c *call) span(name string) (span, error) {
 	a, err1 := strconv.ParseInt(age, 10, 64)
 	e, err2 := strconv.ParseInt(every, 10, 64)
 	if err1 != nil || err2 != nil || e <= 0 || a <= 0 || a > spanMax || a/e > 1000 {
-		return span{}, bad("Invalid range parameters: age " + age + ", incr " + every)
+		return span{}, apijson.Bad("Invalid range parameters: age " + age + ", incr " + every)
 	}
 	return span{a, e}, nil
 }

@@ -6,6 +6,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front/fronttest"
+	"trine/internal/protocol/rabbitmq/operations"
 )
 
 func (s *stage) declareQuorum(name string, replicas int) {
@@ -17,7 +18,7 @@ func (s *stage) declareQuorum(name string, replicas int) {
 func (s *stage) wantReplicas(queue string, want ...core.NodeID) {
 	s.t.Helper()
 	s.core.Idle()
-	got := replicaNodes(s.api.f.View().Queue("/", queue).Stream)
+	got := operations.ReplicaNodes(s.api.f.View().Queue("/", queue).Stream)
 	if !slices.Equal(got, want) {
 		s.t.Errorf("queue %s has replicas on %v, want %v", queue, got, want)
 	}
@@ -68,7 +69,7 @@ func TestReplicasOfQuorumQueuesAreAddedAndRemoved(t *testing.T) {
 
 func TestReplicaChangeContinuesAMoveAndKeepsTheLeader(t *testing.T) {
 	moving := &core.Stream{Leader: 2, To: []core.NodeID{3, 2}, Members: []core.Member{{Node: 3}, {Node: 2}, {Node: 1}}}
-	got, want := replicaNodes(moving), []core.NodeID{2, 3}
+	got, want := operations.ReplicaNodes(moving), []core.NodeID{2, 3}
 	if !slices.Equal(got, want) {
 		t.Errorf("got nodes %v, want %v", got, want)
 	}

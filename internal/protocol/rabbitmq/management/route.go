@@ -14,7 +14,8 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/service/auth"
 )
 
@@ -36,19 +37,12 @@ type route struct {
 	path   string // below /api/; "*" is any one part, and a route without one goes first
 	who    who
 	inHost bool // the path's second part is a virtual host: it is there, and the user may enter it
-	// answer returns a value to encode as JSON, an emptyResponse, a *download, or nil for 204 No Content.
-	answer func(s *server, c *call) (any, error)
+	answer handler
 }
 
-// routes are all tables.
-var routes = slices.Concat(overviewRoutes, nodeRoutes, connectionRoutes, exchangeRoutes, queueRoutes,
-	bindingRoutes, policyRoutes, parameterRoutes, healthRoutes, featureRoutes, userRoutes,
-	permissionRoutes, hostRoutes, limitRoutes, definitionRoutes, shovelRoutes, federationRoutes, streamRoutes,
-	replicaRoutes, authRoutes)
-
 // Routes implements httpjson.Router.
-func (s *server) Routes() (patterns []string) {
-	for _, r := range routes {
+func (s *Server) Routes() (patterns []string) {
+	for _, r := range s.table {
 		patterns = append(patterns, r.method+" /api/"+strings.ReplaceAll(r.path, "*", "{part}"))
 	}
 	return patterns
@@ -61,22 +55,17 @@ type call struct {
 	account auth.Account
 	path    []string
 
-	tx        *front.Tx     // see server.update
-	atStartup bool          // the node itself imports --definitions
-	synced    bool          // a GET is being repeated with current metadata, after errNone
-	silent    []core.NodeID // running nodes whose part the last gather lacks
-	lastUser  core.Change   // what the previous attempt of putUser tried to store
-}
+	synced bool          // a GET is being repeated with current metadata, after a 404
+	silent []core.NodeID // running nodes whose part the last gather lacks
 
-// internalCall returns a call that the node makes itself. It has no user, path or body.
-func internalCall(ctx context.Context) *call {
-	return &call{Request: new(http.Request).WithContext(ctx)}
+	session *operations.Session    // of a change
+	success func(created bool) any // returns the response to a change; nil for 204 No Content
 }
 
 func (c *call) info() socket.Info { return auth.InfoOf(c.Request) }
 
 // body reads what a request sends: a JSON object, or nothing. All keys must be there.
-func (c *call) body(keys ...string) (object, error) { return Read(c.Body, keys...) }
+func (c *call) body(keys ...string) (object, error) { return apijson.Read(c.Body, keys...) }
 
 // arg gives a part of the path, or "".
 func (c *call) arg(i int) string {
@@ -105,10 +94,10 @@ func (c *call) is(w who) bool {
 }
 
 // enters says whether the user may use a virtual host.
-func (s *server) enters(c *call, vhost string) bool { return s.f.Gate().MayEnter(c.Principal, vhost) }
+func (s *Server) enters(c *call, vhost string) bool { return s.f.Gate().MayEnter(c.Principal, vhost) }
 
 // sees says whether the user is shown what is in a virtual host.
-func (s *server) sees(c *call, vhost string) bool { return c.is(monitors) || s.enters(c, vhost) }
+func (s *Server) sees(c *call, vhost string) bool { return c.is(monitors) || s.enters(c, vhost) }
 
 // parse takes a request's path apart.
 func parse(r *http.Request) (*call, error) {
@@ -117,7 +106,7 @@ func parse(r *http.Request) (*call, error) {
 	for part := range strings.SplitSeq(rest, "/") {
 		p, err := url.PathUnescape(part)
 		if err != nil {
-			return nil, bad("malformed path")
+			return nil, apijson.Bad("malformed path")
 		}
 		c.path = append(c.path, p)
 	}
@@ -125,24 +114,24 @@ func parse(r *http.Request) (*call, error) {
 }
 
 // loginFailure returns RabbitMQ's response to a wrong password. With OAuth, other failures state their reason.
-func (s *server) loginFailure(c *call, err error) error {
+func (s *Server) loginFailure(c *call, err error) error {
 	_, _, basic := c.BasicAuth()
-	switch g := s.keeper(); {
+	switch g := s.ops.Gate(); {
 	case errors.Is(err, auth.ErrBackendUnavailable):
-		return unavailable(auth.ErrBackendUnavailable.Error())
+		return apijson.Unavailable(auth.ErrBackendUnavailable.Error())
 	case g == nil || g.OAuth() == nil || basic && err != auth.ErrPasswordsDisabled:
-		return called(http.StatusUnauthorized, "not_authorized", "Not_Authorized")
+		return apijson.NewError(http.StatusUnauthorized, "not_authorized", "Not_Authorized")
 	case core.KindOf(err) != core.Denied:
-		return unavailable(events.Why(err))
+		return apijson.Unavailable(events.Why(err))
 	}
-	return called(http.StatusUnauthorized, "not_authorized", events.Why(err))
+	return apijson.NewError(http.StatusUnauthorized, "not_authorized", events.Why(err))
 }
 
 // login finds out who asks.
-func (s *server) login(c *call) error {
+func (s *Server) login(c *call) error {
 	p, err := auth.Caller(c.Request, s.f.Gate(), s.f.Core().Cluster())
 	if err == auth.ErrNoLogin {
-		return &trouble{Status: http.StatusUnauthorized}
+		return &apijson.Error{Status: http.StatusUnauthorized}
 	}
 	s.httpLogins.Count(err)
 	if err != nil {
@@ -158,27 +147,20 @@ func (s *server) login(c *call) error {
 	return nil
 }
 
-// mayNot is the answer to who may not do what was asked.
-func mayNot(why string, cause error) error {
-	t := called(http.StatusUnauthorized, "not_authorised", why)
-	t.Cause = cause
-	return t
-}
-
 // missingTag returns the error for a user who lacks the tag that a request requires.
 func (c *call) missingTag(required who) error {
 	tag := map[who]string{managers: auth.ManagementTag, monitors: auth.MonitoringTag, observers: auth.MonitoringTag,
 		policymakers: auth.PolicymakerTag, administrators: auth.AdministratorTag}[required]
-	return mayNot(lacks[required], auth.MissingTag(c.Principal, c.account.Tags, tag))
+	return apijson.Denied(lacks[required], auth.MissingTag(c.Principal, c.account.Tags, tag))
 }
 
 // noVHostAccess returns the error for a user who has no permissions in a virtual host.
-func (s *server) noVHostAccess(c *call, vhost string) error {
+func (s *Server) noVHostAccess(c *call, vhost string) error {
 	err := s.f.Gate().Check(c.Principal, auth.VHostAccess(vhost))
 	if errors.Is(err, auth.ErrUndecided) {
-		return unavailable(auth.ErrUndecided.Error())
+		return apijson.Unavailable(auth.ErrUndecided.Error())
 	}
-	return mayNot("User not authorised to access virtual host", err)
+	return apijson.Denied("User not authorised to access virtual host", err)
 }
 
 // lacks says what somebody is not whom a route is not for.
@@ -186,12 +168,12 @@ var lacks = map[who]string{managers: "Not management user", monitors: "Not monit
 	policymakers: "User not authorised to access object", administrators: "Not administrator user"}
 
 // serve finds who answers a request, and asks.
-func (s *server) serve(r *http.Request) (any, error) {
+func (s *Server) serve(r *http.Request) (any, error) {
 	c, err := parse(r)
 	if err != nil {
 		return nil, err
 	}
-	found, others := find(c)
+	found, others := s.find(c)
 	if found == nil || found.who != anybody {
 		if err := s.login(c); err != nil {
 			return nil, err
@@ -201,88 +183,60 @@ func (s *server) serve(r *http.Request) (any, error) {
 		return s.answerChange(c, found, others)
 	}
 	v, err := s.answer(c, found, others)
-	if err != error(errNone) || found == nil {
+	if err != error(apijson.ErrNotFound) || found == nil {
 		return v, err
 	}
 	// That there is no such thing is believed once this node knows all that was agreed.
-	ctx, cancel := context.WithTimeout(c.Context(), answerMax)
+	ctx, cancel := context.WithTimeout(c.Context(), operations.Timeout)
 	defer cancel()
 	_, err = front.WithMajority(ctx, s.f.Core().Cluster(), func(ctx context.Context) (struct{}, error) {
 		return struct{}{}, front.AwaitDone(ctx, s.f.Core().Cluster().Sync)
 	})
 	if err != nil {
-		return nil, unsure(err)
+		return nil, apijson.FromCluster(err)
 	}
 	c.synced = true
 	return s.answer(c, found, others)
 }
 
-// answerChange is like answer for a request that changes something. It reads the body first, because net/http
-// notices only then that a client has left.
-//
-// The route runs as the plan of a transaction, c.tx. If it adds changes to that, it may be called again, and its result is
-// sent once they are committed.
-func (s *server) answerChange(c *call, found *route, others bool) (v any, err error) {
-	if found == nil || !c.is(found.who) || c.arg(0) == "definitions" { // an import reads its large body itself
-		if err := s.sync(c); err != nil {
-			return nil, err
-		}
-		return s.answer(c, found, others)
-	}
-	body, err := io.ReadAll(c.Body)
-	if err != nil {
-		return nil, errBodyLimit
-	}
-	if err := s.sync(c); err != nil {
-		return nil, err
-	}
-	err = s.update(c, func(tx *front.Tx) error {
-		if found.inHost {
-			topology.ReadHost(tx, c.arg(1))
-		}
-		c.Body = io.NopCloser(bytes.NewReader(body))
-		v, err = s.answer(c, found, others)
-		return err
-	})
-	return v, err
-}
-
 // answer asks the route that was found.
-func (s *server) answer(c *call, found *route, others bool) (any, error) {
+func (s *Server) answer(c *call, found *route, others bool) (any, error) {
 	v, err := s.answerAllowed(c, found, others)
 	if auth.DenialIn(err) != nil {
 		auth.RecordDenial(c.Request, err)
-	} else if t := (*trouble)(nil); errors.As(err, &t) && t.Status == http.StatusUnauthorized {
+	} else if t := (*apijson.Error)(nil); errors.As(err, &t) && t.Status == http.StatusUnauthorized {
 		auth.Refused(c.Request, c.User, t.Reason())
 	}
 	return v, err
 }
 
 // answerAllowed is answer for those whom the route is for.
-func (s *server) answerAllowed(c *call, found *route, others bool) (any, error) {
+func (s *Server) answerAllowed(c *call, found *route, others bool) (any, error) {
 	switch {
 	case found == nil && others:
-		return nil, &trouble{Status: http.StatusMethodNotAllowed}
+		return nil, &apijson.Error{Status: http.StatusMethodNotAllowed}
 	case found == nil:
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	case !c.is(found.who):
 		return nil, c.missingTag(found.who)
 	case found.inHost && !s.f.View().HasHost(c.arg(1)):
 		if c.Method == http.MethodPut || c.Method == http.MethodPost {
-			return nil, notFound("vhost_not_found")
+			return nil, operations.NoVHost(c.arg(1))
+		} else if c.Method == http.MethodDelete {
+			return nil, operations.Missing(operations.VHost{Name: c.arg(1)})
 		}
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	case found.inHost && !c.is(administrators) && !s.enters(c, c.arg(1)):
 		return nil, s.noVHostAccess(c, c.arg(1))
 	}
-	return found.answer(s, c)
+	return found.answer(c)
 }
 
 // find gives the route of a request, or nil; others says that its path has others, of
 // other methods.
-func find(c *call) (found *route, others bool) {
-	for i := range routes {
-		r := &routes[i]
+func (s *Server) find(c *call) (found *route, others bool) {
+	for i := range s.table {
+		r := &s.table[i]
 		if !fits(r.path, c.path) {
 			continue
 		}
@@ -307,4 +261,31 @@ func fits(path string, parts []string) bool {
 		n++
 	}
 	return n == len(parts)
+}
+
+// answerChange is like answer for a request that changes something. It reads the body first, because net/http
+// notices only then that a client has left.
+func (s *Server) answerChange(c *call, found *route, others bool) (any, error) {
+	if found != nil && c.is(found.who) {
+		body, err := io.ReadAll(c.Body)
+		if err != nil {
+			return nil, apijson.ErrBodyLimit
+		}
+		c.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	if err := s.ops.Sync(c.Context()); err != nil {
+		return nil, err
+	}
+	return s.answer(c, found, others)
+}
+
+// entered returns an error unless a virtual host exists, and the user may use it.
+func (s *Server) entered(c *call, host string) error {
+	if !s.f.View().HasHost(host) {
+		return operations.NoVHost(host)
+	}
+	if !c.is(administrators) && !s.enters(c, host) {
+		return s.noVHostAccess(c, host)
+	}
+	return nil
 }

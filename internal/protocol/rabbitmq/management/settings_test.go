@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"trine/internal/core"
-
 	"trine/internal/front/fronttest"
 	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
 )
 
@@ -65,7 +65,7 @@ var testedWithClients = []string{"alternate-exchange", "x-priority", "x-consumer
 func behavior(t *testing.T, kind string, args, policy, operator object) string {
 	t.Helper()
 	s := inThreeZones(t)
-	s.api.o.HasBucket = true
+	s.api.ops.HasBucket = true
 	for path, definition := range map[string]object{"policies/%2F/p": policy, "operator-policies/%2F/p": operator} {
 		if len(definition) > 0 {
 			s.want(201, "PUT", path, object{"pattern": "", "definition": definition,
@@ -104,11 +104,12 @@ func TestEverySettingHasAnEffectOrIsDocumented(t *testing.T) {
 			t.Errorf("%s is accepted: implement and probe it, or list it in docs/rabbitmq/COMPATIBILITY.md", name)
 		}
 	}
-	for key, setting := range settings {
+	keys, operatorKeys := operations.PolicyKeys()
+	for _, key := range keys {
 		check(key, key, func(p probe) (string, string) {
 			return behavior(t, p.kind, nil, p.with, nil), behavior(t, p.kind, nil, p.policy(key), nil)
 		})
-		if setting.operator {
+		if slices.Contains(operatorKeys, key) {
 			check(key, key, func(p probe) (string, string) {
 				return behavior(t, p.kind, nil, p.with, nil), behavior(t, p.kind, nil, p.with, p.policy(key))
 			})
@@ -126,7 +127,7 @@ func TestEverySettingHasAnEffectOrIsDocumented(t *testing.T) {
 			return before, behavior(t, p.kind, args, nil, nil)
 		})
 	}
-	for _, name := range slices.Concat(consumerArgs, components, VHostLimits, UserLimits) {
+	for _, name := range slices.Concat(consumerArgs, operations.Components, operations.VHostLimits, operations.UserLimits) {
 		check(name, "", nil)
 	}
 }
@@ -154,10 +155,10 @@ func TestConflictingSettingsAreResolvedAsInRabbitMQ(t *testing.T) {
 
 func TestProtectedVirtualHostCannotBeDeleted(t *testing.T) {
 	s := newStageWithUsers(t)
-	s.want(204, "POST", "definitions", object{"vhosts": []object{{"name": "shop", "metadata": object{protectedKey: true}}}})
+	s.want(204, "POST", "definitions", object{"vhosts": []object{{"name": "shop", "metadata": object{operations.ProtectedKey: true}}}})
 	s.want(204, "PUT", "vhosts/shop", object{"description": "orders"})
 	s.want(412, "DELETE", "vhosts/shop", nil)
-	s.want(204, "PUT", "vhosts/shop", object{protectedKey: false})
+	s.want(204, "PUT", "vhosts/shop", object{operations.ProtectedKey: false})
 	s.want(204, "DELETE", "vhosts/shop", nil)
 }
 

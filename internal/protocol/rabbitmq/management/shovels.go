@@ -1,27 +1,26 @@
 package management
 
 import (
-	"errors"
-	"fmt"
 	"maps"
-	"net/http"
-	"slices"
 	"time"
 
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/shovel"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/transfer"
 )
 
-var shovelRoutes = []route{
-	{"GET", "shovels", observers, false, (*server).shovels},
-	{"GET", "shovels/*", observers, true, (*server).shovels},
-	{"GET", "shovels/vhost/*/*", observers, false, (*server).shovelParameter},
-	{"DELETE", "shovels/vhost/*/*", policymakers, false, (*server).deleteShovel},
-	{"DELETE", "shovels/vhost/*/*/restart", observers, false, (*server).restartShovel},
+func (s transferAPI) shovelRoutes() []route {
+	return []route{
+		{"GET", "shovels", observers, false, s.shovels},
+		{"GET", "shovels/*", observers, true, s.shovels},
+		{"GET", "shovels/vhost/*/*", observers, false, s.shovelParameter},
+		{"DELETE", "shovels/vhost/*/*", policymakers, false, change(s.Server, s.deleteShovel)},
+		{"DELETE", "shovels/vhost/*/*/restart", observers, false, change(s.Server, s.restartShovel)},
+	}
 }
 
-func (s *server) shovels(c *call) (any, error) {
+func (s transferAPI) shovels(c *call) (any, error) {
 	all := []object{}
 	for _, t := range s.transfers(c, shovel.Kind, c.arg(1)) {
 		all = append(all, shovelObject(t))
@@ -63,33 +62,14 @@ func asParameterCall(c *call) *call {
 	return &same
 }
 
-func (s *server) shovelParameter(c *call) (any, error) { return s.parameter(asParameterCall(c)) }
+func (s transferAPI) shovelParameter(c *call) (any, error) {
+	return parameterAPI(s).parameter(asParameterCall(c))
+}
 
-func (s *server) deleteShovel(c *call) (any, error) { return s.clearParameter(asParameterCall(c)) }
+func (s transferAPI) deleteShovel(c *call, q noQuery) (*operations.Op, error) {
+	return parameterAPI(s).clearParameter(asParameterCall(c), q)
+}
 
-func (s *server) restartShovel(c *call) (any, error) { return nil, s.restartTransfer(c, shovel.Kind) }
-
-// checkShovel validates a shovel that the caller sets or starts, including the caller's access to its local ends.
-func (s *server) checkShovel(c *call, name string, value any) error {
-	d, err := shovel.Parse(name, value)
-	if errors.Is(err, shovel.ErrAMQP10) && c.Method == http.MethodPut {
-		return nil // earlier releases stored it too, and tools depend on that; it is listed as stopped
-	}
-	if err == nil {
-		err = d.CheckVersion(s.f.Core().Cluster().Version())
-	}
-	if err != nil {
-		return err
-	}
-	author := s.author(c)
-	for _, u := range slices.Concat(d.Source.URIs, d.Dest.URIs) {
-		switch {
-		case !u.Local() || u.HasLogin():
-		case author.OAuth && !author.Unrestricted:
-			return transfer.ErrTokenAuthor
-		case !s.f.View().HasHost(u.VHost) || !author.Unrestricted && !s.enters(c, u.VHost):
-			return fmt.Errorf("user %q may not connect to vhost %q", c.User, u.VHost)
-		}
-	}
-	return nil
+func (s transferAPI) restartShovel(c *call, _ noQuery) (*operations.Op, error) {
+	return s.restartTransfer(c, shovel.Kind)
 }

@@ -18,12 +18,13 @@ import (
 	amqp "trine/internal/protocol/rabbitmq/amqp091"
 	"trine/internal/service/auth"
 	"trine/internal/service/counters"
+	"trine/internal/service/operation"
 )
 
 // stage is a front end with sockets, and the API over it. The sampler's clock is the
 // test's.
 type stage struct {
-	t    *testing.T
+	t    testing.TB
 	core *fronttest.Broker
 	api  *Server
 	http *httptest.Server
@@ -38,7 +39,7 @@ func newStage(t *testing.T, with ...fronttest.Option) *stage {
 }
 
 // newStageWithUsers returns a stage whose users can be changed.
-func newStageWithUsers(t *testing.T, with ...fronttest.Option) *stage {
+func newStageWithUsers(t testing.TB, with ...fronttest.Option) *stage {
 	t.Helper()
 	b := fronttest.New(append(with, fronttest.RealTime())...)
 	g, err := auth.New(b.Cluster(), auth.Options{HashCost: auth.MinHashCost, Log: slog.New(slog.DiscardHandler)})
@@ -51,7 +52,7 @@ func newStageWithUsers(t *testing.T, with ...fronttest.Option) *stage {
 	return stageOn(t, b, amqp.Options{Gate: g})
 }
 
-func stageOn(t *testing.T, b *fronttest.Broker, o amqp.Options) *stage {
+func stageOn(t testing.TB, b *fronttest.Broker, o amqp.Options) *stage {
 	t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
 	o.Log = quiet
@@ -219,4 +220,20 @@ func (s *stage) connection() string {
 func (s *stage) path(p string) string {
 	p = strings.ReplaceAll(p, "NODE", "trine@node1")
 	return strings.ReplaceAll(p, "CONNECTION", url.PathEscape(s.connection()))
+}
+
+// plan returns the plan of a request.
+func (s *stage) plan(method, path string, body any) (plan operation.Plan) {
+	s.t.Helper()
+	separator := "?"
+	if strings.Contains(path, "?") {
+		separator = "&"
+	}
+	code, v, _ := s.ask(method, path+separator+"dry_run=true", body)
+	if code != 200 {
+		s.t.Fatalf("dry run of %s %s: status %d, %v", method, path, code, v)
+	}
+	encoded, _ := json.Marshal(v)
+	s.must(json.Unmarshal(encoded, &plan))
+	return plan
 }

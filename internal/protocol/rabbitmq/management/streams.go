@@ -7,37 +7,44 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 )
 
-// streamRoutes are the routes of RabbitMQ's stream management plugin. Where two match, the first one applies.
-var streamRoutes = []route{
-	{"GET", "stream/connections", managers, false, (*server).streamConnections},
-	{"GET", "stream/connections/*", managers, false, (*server).streamConnections},
-	{"GET", "stream/connections/*/*", managers, false, (*server).streamConnection},
-	{"DELETE", "stream/connections/*/*", managers, false, (*server).closeStreamConnection},
-	{"GET", "stream/connections/*/*/publishers", managers, false, (*server).streamConnectionClients},
-	{"GET", "stream/connections/*/*/consumers", managers, false, (*server).streamConnectionClients},
-	{"GET", "stream/publishers", managers, false, (*server).streamClients},
-	{"GET", "stream/publishers/*", managers, false, (*server).streamClients},
-	{"GET", "stream/publishers/*/*", managers, false, (*server).streamClients},
-	{"GET", "stream/consumers", managers, false, (*server).streamClients},
-	{"GET", "stream/consumers/*", managers, false, (*server).streamClients},
-	{"PUT", "stream/super-streams/*/*", managers, false, (*server).putSuperStream},
-	{"GET", "stream/*/*/tracking", managers, true, (*server).streamTracking},
+// streamAPI has the handlers for the stream protocol.
+type streamAPI struct{ *Server }
+
+// routes applies the first of two routes that match.
+func (s streamAPI) routes() []route {
+	return []route{
+		{"GET", "stream/connections", managers, false, s.streamConnections},
+		{"GET", "stream/connections/*", managers, false, s.streamConnections},
+		{"GET", "stream/connections/*/*", managers, false, s.streamConnection},
+		{"DELETE", "stream/connections/*/*", managers, false, change(s.Server, s.closeStreamConnection)},
+		{"GET", "stream/connections/*/*/publishers", managers, false, s.streamConnectionClients},
+		{"GET", "stream/connections/*/*/consumers", managers, false, s.streamConnectionClients},
+		{"GET", "stream/publishers", managers, false, s.streamClients},
+		{"GET", "stream/publishers/*", managers, false, s.streamClients},
+		{"GET", "stream/publishers/*/*", managers, false, s.streamClients},
+		{"GET", "stream/consumers", managers, false, s.streamClients},
+		{"GET", "stream/consumers/*", managers, false, s.streamClients},
+		{"PUT", "stream/super-streams/*/*", managers, false, change(s.Server, s.putSuperStream)},
+		{"GET", "stream/*/*/tracking", managers, true, s.streamTracking},
+	}
 }
 
 // streamClient returns the fields that a stream protocol publisher and consumer have in common.
-func (s *server) streamClient(i *model.ConnectionInfo, queue string) object {
+func (s streamAPI) streamClient(i *model.ConnectionInfo, queue string) object {
 	details := connectionDetails(i)
 	details["user"], details["node"] = i.User, topology.NodeName(s.f.Core().Self().Node)
 	markOAuth(details, i)
 	return object{"queue": object{"name": queue, "vhost": i.VHost}, "connection_details": details}
 }
 
-func (s *server) ownStreamPublishers() (all []object) {
+func (s streamAPI) ownStreamPublishers() (all []object) {
 	for _, p := range s.f.Publishers(model.Stream) {
 		o := s.streamClient(p.Channel.Connection, p.Queue)
 		o["publisher_id"], o["reference"] = p.PublisherID, p.Reference
@@ -47,8 +54,8 @@ func (s *server) ownStreamPublishers() (all []object) {
 	return all
 }
 
-func (s *server) ownStreamConsumers() (all []object) {
-	ctx, cancel := context.WithTimeout(context.Background(), inspectMax)
+func (s streamAPI) ownStreamConsumers() (all []object) {
+	ctx, cancel := context.WithTimeout(context.Background(), operations.InspectTimeout)
 	defer cancel()
 	for _, cs := range s.f.StreamConsumers(ctx) {
 		o := s.streamClient(cs.Channel.Connection, cs.Queue)
@@ -63,8 +70,8 @@ func (s *server) ownStreamConsumers() (all []object) {
 
 // visibleStreamConnections returns the stream connections that the caller may see, in the path's virtual host if it
 // has one.
-func (s *server) visibleStreamConnections(c *call) []object {
-	all := with(s.allConnections(c), "protocol", model.Stream.String())
+func (s streamAPI) visibleStreamConnections(c *call) []object {
+	all := with(connectionAPI(s).allConnections(c), "protocol", model.Stream.String())
 	if len(c.path) > 2 {
 		all = with(all, "vhost", c.arg(2))
 	}
@@ -72,38 +79,30 @@ func (s *server) visibleStreamConnections(c *call) []object {
 }
 
 // checkStreamVHost checks the optional virtual host in the third part of the path.
-func (s *server) checkStreamVHost(c *call) error {
+func (s streamAPI) checkStreamVHost(c *call) error {
 	switch vhost := c.arg(2); {
 	case len(c.path) <= 2:
 	case !s.f.View().HasHost(vhost):
-		return errNone
+		return apijson.ErrNotFound
 	case !s.sees(c, vhost):
 		return s.noVHostAccess(c, vhost)
 	}
 	return nil
 }
 
-func (s *server) streamConnections(c *call) (any, error) {
+func (s streamAPI) streamConnections(c *call) (any, error) {
 	if err := s.checkStreamVHost(c); err != nil {
 		return nil, err
 	}
 	return c.list(s.visibleStreamConnections(c))
 }
 
-func (s *server) streamConnection(c *call) (any, error) {
+func (s streamAPI) streamConnection(c *call) (any, error) {
 	return c.first(with(s.visibleStreamConnections(c), "name", c.arg(3)))
 }
 
-func (s *server) closeStreamConnection(c *call) (any, error) {
-	all := with(s.visibleStreamConnections(c), "name", c.arg(3))
-	if len(all) == 0 {
-		return nil, c.notFound()
-	}
-	return nil, s.close(c, all)
-}
-
 // visibleStreamClients returns the "publishers" or "consumers" of all nodes that the caller may see and that match.
-func (s *server) visibleStreamClients(c *call, kind string, match func(object) bool) []object {
+func (s streamAPI) visibleStreamClients(c *call, kind string, match func(object) bool) []object {
 	all := []object{}
 	for _, p := range s.gather(c, "stream-"+kind) {
 		all = append(all, p.StreamClients...)
@@ -118,13 +117,13 @@ func (s *server) visibleStreamClients(c *call, kind string, match func(object) b
 }
 
 // streamClients lists the publishers or consumers, optionally of one virtual host or stream.
-func (s *server) streamClients(c *call) (any, error) {
+func (s streamAPI) streamClients(c *call) (any, error) {
 	if err := s.checkStreamVHost(c); err != nil {
 		return nil, err
 	}
 	vhost, queue := c.arg(2), c.arg(3)
 	if queue != "" && s.f.View().Queue(vhost, queue) == nil {
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	}
 	return c.list(s.visibleStreamClients(c, c.arg(1), func(o object) bool {
 		return (vhost == "" || dotted(o, "queue.vhost") == vhost) && (queue == "" || dotted(o, "queue.name") == queue)
@@ -132,7 +131,7 @@ func (s *server) streamClients(c *call) (any, error) {
 }
 
 // streamConnectionClients lists the publishers or consumers of one connection.
-func (s *server) streamConnectionClients(c *call) (any, error) {
+func (s streamAPI) streamConnectionClients(c *call) (any, error) {
 	if _, err := s.streamConnection(c); err != nil {
 		return nil, err
 	}
@@ -142,21 +141,21 @@ func (s *server) streamConnectionClients(c *call) (any, error) {
 }
 
 // streamTracking returns the stored offsets of a stream's consumers, and the last publishing IDs of its producers.
-func (s *server) streamTracking(c *call) (any, error) {
+func (s streamAPI) streamTracking(c *call) (any, error) {
 	rights := acl.Rights{Principal: c.Principal, Gate: s.f.Gate(), VHost: c.arg(1)}
 	if err := rights.May(acl.Read, auth.Queue, c.arg(2)); err != nil {
-		return nil, fromBroker(err)
+		return nil, apijson.FromBroker(err)
 	}
 	q := s.f.View().Queue(c.arg(1), c.arg(2))
 	if q == nil {
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	}
 	if q.Kind != topology.Stream {
-		return nil, bad("queue '" + q.Name + "' in vhost '" + q.VHost + "' is not a stream")
+		return nil, apijson.Bad("queue '" + q.Name + "' in vhost '" + q.VHost + "' is not a stream")
 	}
 	tracking, err := s.readTracking(c.Context(), q)
 	if err != nil {
-		return nil, unavailable("The stream leader is not available")
+		return nil, apijson.Unavailable("The stream leader is not available")
 	}
 	o := object{"offsets": trackedValues(tracking.Offsets), "writers": trackedValues(tracking.Producers)}
 	switch c.URL.Query().Get("type") {
@@ -168,8 +167,8 @@ func (s *server) streamTracking(c *call) (any, error) {
 	return o, nil
 }
 
-func (s *server) readTracking(ctx context.Context, q *topology.Queue) (core.Tracking, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerMax)
+func (s streamAPI) readTracking(ctx context.Context, q *topology.Queue) (core.Tracking, error) {
+	ctx, cancel := context.WithTimeout(ctx, operations.Timeout)
 	defer cancel()
 	return front.Await(ctx, func(done func(core.Tracking, error)) {
 		s.f.Core().Streams().Track(core.TrackRequest{Stream: q.Stream.ID, All: true}, done)
@@ -182,4 +181,8 @@ func trackedValues(tracked []core.Tracked) map[string]uint64 {
 		values[t.Name] = t.Value
 	}
 	return values
+}
+
+func (s streamAPI) closeStreamConnection(c *call, _ noQuery) (*operations.Op, error) {
+	return connectionAPI(s).close(c, with(s.visibleStreamConnections(c), "name", c.arg(3)), true)
 }

@@ -1,24 +1,21 @@
 package management
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
-	"trine/internal/protocol/rabbitmq/amqp091"
-	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/protocol/rabbitmq/stream"
 	streamwire "trine/internal/protocol/rabbitmq/stream/wire"
-	"trine/internal/protocol/rabbitmq/wire"
 )
 
 // putSuperStream creates a super stream with numbered partitions, or with one partition for each binding key.
-func (s *server) putSuperStream(c *call) (any, error) {
+func (s streamAPI) putSuperStream(c *call, _ noQuery) (*operations.Op, error) {
 	vhost, name := c.arg(2), c.arg(3)
 	if !s.f.View().HasHost(vhost) {
-		return nil, notFound("vhost_not_found")
+		return nil, operations.NoVHost(vhost)
 	}
 	if !s.enters(c, vhost) {
 		return nil, s.noVHostAccess(c, vhost)
@@ -35,49 +32,26 @@ func (s *server) putSuperStream(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	partitions := make([]string, len(keys))
-	for i, key := range keys {
-		partitions[i] = name + "-" + key
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(c.Context()), superStreamTimeout)
-	defer cancel()
-	local := amqp091.OpenLocal(s.f, c.Principal, vhost, c.info())
-	defer local.Close()
-	err = local.Run(ctx, func(ch *model.Channel, done func(error)) {
-		stream.CreateSuperStream(ch, name, partitions, keys, arguments, done)
-	})
-	switch {
-	case err == nil:
-		return nil, nil
-	case errors.As(err, new(*wire.Error)):
-		return nil, fromBroker(err)
-	case ctx.Err() != nil:
-		return nil, unsure(err)
-	}
-	return nil, bad(err.Error())
+	return operations.CreateSuperStream(c.Context(), c.session, operations.SuperStream{VHost: vhost, Name: name, Keys: keys, Arguments: arguments})
 }
-
-// superStreamTimeout limits the creation of all partitions. The creation continues if the client disconnects, because
-// an incomplete super stream would send keys to the wrong partitions.
-const superStreamTimeout = 30 * answerMax
 
 // superStreamKeys returns the binding keys that a request's "partitions" or "binding-keys" asks for.
 func superStreamKeys(body object) (keys []string, err error) {
 	switch numbered, named := body["partitions"] != nil, body["binding-keys"] != nil; {
 	case numbered && named:
-		return nil, bad("Specify partitions or binding keys, not both")
+		return nil, apijson.Bad("Specify partitions or binding keys, not both")
 	case numbered:
 		return partitionNumbers(body["partitions"])
 	case !named:
-		return nil, bad("Must specify partitions or binding keys")
+		return nil, apijson.Bad("Must specify partitions or binding keys")
 	}
-	for key := range strings.SplitSeq(text(body, "binding-keys"), ",") {
+	for key := range strings.SplitSeq(apijson.Text(body, "binding-keys"), ",") {
 		if key = strings.TrimSpace(key); key != "" {
 			keys = append(keys, key)
 		}
 	}
 	if len(keys) == 0 {
-		return nil, bad("The number of binding keys must be greater than 0")
+		return nil, apijson.Bad("The number of binding keys must be greater than 0")
 	}
 	return keys, nil
 }
@@ -85,11 +59,11 @@ func superStreamKeys(body object) (keys []string, err error) {
 func partitionNumbers(count any) (keys []string, err error) {
 	switch n, err := strconv.Atoi(fmt.Sprint(count)); {
 	case err != nil:
-		return nil, bad("The partitions must be a number")
+		return nil, apijson.Bad("The partitions must be a number")
 	case n < 1:
-		return nil, bad("The partition number must be greater than 0")
+		return nil, apijson.Bad("The partition number must be greater than 0")
 	case n > stream.PartitionsMax:
-		return nil, bad("The partition number must not exceed " + strconv.Itoa(stream.PartitionsMax))
+		return nil, apijson.Bad("The partition number must not exceed " + strconv.Itoa(stream.PartitionsMax))
 	default:
 		for i := range n {
 			keys = append(keys, strconv.Itoa(i))
@@ -102,7 +76,7 @@ func partitionNumbers(count any) (keys []string, err error) {
 func superStreamArguments(value any) (properties streamwire.Properties, err error) {
 	arguments, ok := value.(object)
 	if !ok && value != nil {
-		return nil, bad("arguments must be an object")
+		return nil, apijson.Bad("arguments must be an object")
 	}
 	for key, v := range arguments {
 		properties = append(properties, streamwire.Property{Key: key, Value: fmt.Sprint(v)})

@@ -24,7 +24,7 @@ func TestTieringPolicyIsValidated(t *testing.T) {
 		}
 	}
 	refused("streams", object{"remote-storage": true}, "no bucket")
-	s.api.o.HasBucket = true
+	s.api.ops.HasBucket = true
 	refused("streams", object{"remote-storage": "yes"}, "use true, false or delete")
 	refused("streams", object{"remote-storage": object{}}, "use true, false or delete")
 	refused("queues", object{"remote-storage": true}, "only to streams")
@@ -35,7 +35,7 @@ func TestTieringPolicyIsValidated(t *testing.T) {
 
 func TestOnlyExplicitPolicyDeletesRemoteHistory(t *testing.T) {
 	s := newStage(t)
-	s.api.o.HasBucket = true
+	s.api.ops.HasBucket = true
 	expect := func(want core.Tiering) {
 		t.Helper()
 		s.core.Idle()

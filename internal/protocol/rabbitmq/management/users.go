@@ -1,167 +1,158 @@
 package management
 
 import (
-	"net/http"
 	"slices"
 
-	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/operations"
 	"trine/internal/service/auth"
 )
 
-// userRoutes are the paths of this file.
-var userRoutes = []route{
-	{"GET", "whoami", managers, false, (*server).whoami},
-	{"GET", "auth", anybody, false, (*server).authSettings},
-	{"GET", "users", administrators, false, (*server).users},
-	{"GET", "users/*", administrators, false, (*server).user},
-	{"PUT", "users/*", administrators, false, (*server).putUser},
-	{"DELETE", "users/*", administrators, false, (*server).removeUser},
-	{"POST", "users/bulk-delete", administrators, false, (*server).removeUsers},
-	{"GET", "users/without-permissions", administrators, false, (*server).usersWithout},
-	{"GET", "users/*/permissions", administrators, false, (*server).permissionsOfUser},
-	{"GET", "users/*/topic-permissions", administrators, false, (*server).topicsOfUser},
-}
+// userAPI has the handlers for users.
+type userAPI struct{ *Server }
 
-// keeper is who keeps the users: nil where a front end runs without any.
-func (s *server) keeper() *auth.Gate {
-	g, _ := s.f.Gate().(*auth.Gate)
-	return g
-}
-
-// known returns the users and their permissions. It is empty without a user store.
-func (s *server) known() *auth.Snapshot {
-	if g := s.keeper(); g != nil {
-		return g.Snapshot()
+func (s userAPI) routes() []route {
+	return []route{
+		{"GET", "whoami", managers, false, s.whoami},
+		{"GET", "auth", anybody, false, s.authSettings},
+		{"GET", "users", administrators, false, s.users},
+		{"GET", "users/*", administrators, false, s.user},
+		{"PUT", "users/*", administrators, false, put(s.Server, s.putUser)},
+		{"DELETE", "users/*", administrators, false, change(s.Server, s.removeUser)},
+		{"POST", "users/bulk-delete", administrators, false, change(s.Server, s.removeUsers)},
+		{"GET", "users/without-permissions", administrators, false, s.usersWithout},
+		{"GET", "users/*/permissions", administrators, false, permissionAPI(s).permissionsOfUser},
+		{"GET", "users/*/topic-permissions", administrators, false, permissionAPI(s).topicsOfUser},
 	}
-	return &auth.Snapshot{}
 }
 
-// changeUsers applies changes that were derived from known, unless they remove the last administrator.
-func (s *server) changeUsers(c *call, known *auth.Snapshot, cs ...core.Change) error {
-	if s.keeper() == nil {
-		return unavailable("user management is not available on this node")
-	}
-	if err := s.keeper().KeepAdministrator(c.tx, cs); err != nil {
-		return bad(err.Error())
-	}
-	known.Apply(c.tx, cs...)
-	return nil
+func (s userAPI) whoami(c *call) (any, error) {
+	return object{"name": c.User, "tags": apijson.List(c.account.Tags), "is_internal_user": c.Local() && c.CheckedBy == ""}, nil
 }
 
-func (s *server) whoami(c *call) (any, error) {
-	return object{"name": c.User, "tags": List(c.account.Tags), "is_internal_user": c.Local() && c.CheckedBy == ""}, nil
-}
-
-func (s *server) authSettings(*call) (any, error) {
-	if g := s.keeper(); g != nil {
+func (s userAPI) authSettings(*call) (any, error) {
+	if g := s.ops.Gate(); g != nil {
 		return g.OAuthSettings().DescribeLogins(), nil
 	}
 	return object{"oauth_enabled": false}, nil
 }
 
-func (s *server) users(c *call) (any, error) {
+func (s userAPI) users(c *call) (any, error) {
 	all := []object{}
-	for _, a := range s.known().Accounts() {
-		all = append(all, OfUser(a))
+	for _, a := range s.ops.Users().Accounts() {
+		all = append(all, operations.EncodeUser(a))
 	}
 	return c.list(all)
 }
 
 // usersWithout lists the users who may enter no virtual host.
-func (s *server) usersWithout(c *call) (any, error) {
-	known := s.known()
+func (s userAPI) usersWithout(c *call) (any, error) {
+	known := s.ops.Users()
 	all := []object{}
 	for _, a := range known.Accounts() {
 		if !slices.ContainsFunc(known.Grants(), func(g auth.Grant) bool { return g.User == a.Name }) {
-			all = append(all, OfUser(a))
+			all = append(all, operations.EncodeUser(a))
 		}
 	}
 	return c.list(all)
 }
 
-// checkUser returns errNone unless a user exists.
-func (s *server) checkUser(name string) error {
-	if _, ok := s.known().Account(name); !ok {
-		return errNone
+// checkUser returns apijson.ErrNotFound unless a user exists.
+func (s userAPI) checkUser(name string) error {
+	if _, ok := s.ops.Users().Account(name); !ok {
+		return apijson.ErrNotFound
 	}
 	return nil
 }
 
-func (s *server) user(c *call) (any, error) {
-	a, ok := s.known().Account(c.arg(1))
+func (s userAPI) user(c *call) (any, error) {
+	a, ok := s.ops.Users().Account(c.arg(1))
 	if !ok {
-		return nil, errNone
+		return nil, apijson.ErrNotFound
 	}
-	return OfUser(a), nil
+	return operations.EncodeUser(a), nil
 }
 
-// putUser stores a user. Trine's commands and console restrict it with the parameter "only", so that they do not write
-// back outdated fields.
-func (s *server) putUser(c *call) (any, error) {
+type putUserQuery struct {
+	putQuery
+	// Only and KeepPassword let a client avoid writing back outdated fields.
+	Only         string `query:"only" enum:"create,password,tags"`
+	KeepPassword bool   `query:"keep_password"`
+}
+
+func (s userAPI) putUser(c *call, q putUserQuery) (*operations.Op, error) {
 	o, err := c.body()
 	if err != nil {
 		return nil, err
 	}
-	known := s.known()
-	current, there := known.Account(c.arg(1))
-	only := c.URL.Query().Get("only")
 	switch {
-	case only == "create" && there:
-		return nil, called(http.StatusConflict, "conflict", "user '"+current.Name+"' already exists")
-	case (only == "password" || only == "tags") && !there:
-		return nil, errNone
-	case only == "password":
-		o["tags"] = current.Tags
-	case only == "tags":
-		tags := o["tags"]
-		o = OfUser(current)
-		o["tags"], o["limits"] = tags, nil
-	case only != "" && only != "create":
-		return nil, bad("invalid value of the parameter only (use create, password or tags)")
+	case q.Only != "" && q.Mode != operations.Replace:
+		return nil, apijson.Bad("specify the parameter mode or only, not both")
+	case q.Only == "create":
+		q.Mode = operations.Create
+	case q.Only == "password":
+		q.Mode, o["tags"] = operations.Alter, nil
+	case q.Only == "tags":
+		q.Mode, o = operations.Alter, object{"tags": o["tags"]}
 	}
-	// A user who was created through Kafka has credentials but no hash, so an empty hash is ambiguous.
-	keepPassword := only == "tags" || c.URL.Query().Get("keep_password") == "true"
-	isEmpty := func(key string) bool { return o[key] == nil || o[key] == "" }
-	if keepPassword && there && isEmpty("password") && isEmpty("password_hash") {
-		kept := OfUser(current)
-		delete(o, "password")
-		o["password_hash"], o["hashing_algorithm"] = kept["password_hash"], kept["hashing_algorithm"]
+	if o["tags"] == nil && (q.Mode != operations.Alter || q.Only == "tags") {
+		return nil, apijson.ErrNoTags
 	}
-	ch, err := userChange(known, c.arg(1), o, keepPassword, c.lastUser)
+	if empty := func(key string) bool { return o[key] == nil || o[key] == "" }; q.KeepPassword && empty("password") && empty("password_hash") {
+		delete(o, "password") // a user who was created through Kafka has credentials but no hash, so an empty hash is ambiguous
+		delete(o, "password_hash")
+	}
+	u, err := operations.DecodeUser(c.arg(1), o, auth.Algorithms[0])
 	if err != nil {
 		return nil, err
 	}
-	c.lastUser = ch
-	return putResult(there, s.changeUsers(c, known, ch))
-}
-
-func (s *server) removeUser(c *call) (any, error) {
-	if err := s.checkUser(c.arg(1)); err != nil {
+	if u.Password == "" && (u.Hash == nil || len(u.Hash.Salted) == 0) && !q.KeepPassword {
+		u.RemovePassword = q.Mode != operations.Alter || q.Only == "password" || u.Hash != nil || o["password"] != nil
+	}
+	if u.Permissions, err = initialPermissions(u.Name, o["permissions"], q.Mode); err != nil {
 		return nil, err
 	}
-	known := s.known()
-	return nil, s.changeUsers(c, known, known.RemoveUsers(c.arg(1))...)
+	return operations.PutUsers(c.session, q.Mode, u)
 }
 
-func (s *server) removeUsers(c *call) (any, error) {
+// initialPermissions reads the field permissions of a new user. Without a mode, it is ignored, as in RabbitMQ.
+func initialPermissions(user string, value any, mode operations.Mode) (all []operations.Permission, err error) {
+	list, isList := value.([]any)
+	if value == nil || mode == operations.Replace {
+		return nil, nil
+	} else if !isList || mode != operations.Create {
+		return nil, apijson.Bad("permissions must be a list, and requires mode=create")
+	}
+	for _, e := range list {
+		o, _ := e.(object)
+		p, err := operations.DecodePermission(user, apijson.Text(o, "vhost"), o, operations.Replace)
+		if err != nil {
+			return nil, err
+		}
+		if p.VHost == "" || slices.ContainsFunc(all, func(other operations.Permission) bool { return other.VHost == p.VHost }) {
+			return nil, apijson.Bad("each entry of permissions must have a different vhost")
+		}
+		all = append(all, p)
+	}
+	return all, nil
+}
+
+func (s userAPI) removeUser(c *call, _ noQuery) (*operations.Op, error) {
+	return operations.DeleteUsers(c.session, true, c.arg(1))
+}
+
+func (s userAPI) removeUsers(c *call, _ noQuery) (*operations.Op, error) {
 	o, err := c.body("users")
 	if err != nil {
 		return nil, err
 	}
-	known := s.known()
-	names, ok := o["users"].([]any)
+	list, ok := o["users"].([]any)
 	if !ok {
-		return nil, bad("users must be a list")
+		return nil, apijson.Bad("users must be a list")
 	}
-	var gone []string
-	for _, n := range names {
-		name, _ := n.(string)
-		if _, there := known.Account(name); there && !slices.Contains(gone, name) {
-			gone = append(gone, name)
-		}
+	names := make([]string, len(list))
+	for i := range list {
+		names[i], _ = list[i].(string)
 	}
-	if len(gone) == 0 {
-		return nil, nil
-	}
-	return nil, s.changeUsers(c, known, known.RemoveUsers(gone...)...)
+	return operations.DeleteUsers(c.session, false, names...)
 }

@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"trine/internal/protocol/rabbitmq/schema"
 )
 
 func TestCheckEntriesAgreesWithImport(t *testing.T) {
@@ -24,7 +26,7 @@ func TestCheckEntriesAgreesWithImport(t *testing.T) {
 		{`"exchanges":[{"name":"amq.topic","vhost":"/"}],` + queue("/", `"arguments":{"x-message-ttl":1}`), ""},
 	} {
 		file, want := "{"+c[0]+"}", c[1]
-		if err := CheckEntries([]byte(file)); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := schema.CheckEntries([]byte(file)); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("check of %s: %v; want %q", file, err, want)
 		}
 		if code, v := ask(t, s.api, "POST", "/api/definitions", file); want == "" && code != 204 || want != "" && code != 400 {
@@ -36,7 +38,7 @@ func TestCheckEntriesAgreesWithImport(t *testing.T) {
 func TestCheckEntriesAcceptsRabbitMQExport(t *testing.T) {
 	file, err := os.ReadFile("../clienttest/testdata/definitions/rabbitmq-4.0.5.json")
 	if err == nil {
-		err = CheckEntries(file)
+		err = schema.CheckEntries(file)
 	}
 	if err != nil {
 		t.Fatal(err)

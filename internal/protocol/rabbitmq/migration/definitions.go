@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"trine/internal/protocol/rabbitmq/schema"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/links"
 )
@@ -52,7 +53,7 @@ func (r *runner) importDefinitions(ctx context.Context, s *snapshot) ([]string, 
 	if r.view().state.Phase == links.PhaseComplete { // a retired broker must not grant access or change policies
 		lists = map[string][]object{"exchanges": lists["exchanges"], "queues": lists["queues"], "bindings": lists["bindings"]}
 	}
-	merged, err := r.Management.Merge(ctx, r.config.VHost, lists, r.imported)
+	merged, err := schema.Merge(ctx, r.Operations, r.config.VHost, lists, r.imported)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,8 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/amqp091"
-	"trine/internal/protocol/rabbitmq/management"
+	"trine/internal/protocol/rabbitmq/operations"
+	"trine/internal/protocol/rabbitmq/schema"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
@@ -21,7 +22,7 @@ import (
 // Driver is the links.Driver of the kind links.RabbitMQ.
 type Driver struct {
 	Front      *amqp091.Front
-	Management *management.Server
+	Operations *operations.Service
 	Transfers  *transfer.Supervisor
 	Links      *links.Manager
 	Budget     *socket.Budget
@@ -71,7 +72,7 @@ func (d *Driver) Create(ctx context.Context, name string, spec links.Spec, by au
 	if err != nil {
 		return nil, nil, err
 	}
-	changes, err := d.Management.CreateHostChanges(ctx, c.VHost, host, by)
+	changes, err := schema.CreateVHostChanges(ctx, d.Operations, c.VHost, host, by)
 	if err != nil {
 		return nil, nil, links.Errorf(core.Invalid, "failed to import virtual host %q: %v", c.VHost, err)
 	}

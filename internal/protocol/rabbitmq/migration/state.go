@@ -45,7 +45,7 @@ func (d *Driver) loadState(name string) state {
 	return st
 }
 
-// loadImported returns the stored management.Merged.Imported.
+// loadImported returns the stored schema.Merged.Imported.
 func (d *Driver) loadImported(name string) map[uint64]bool {
 	document, _ := d.Front.Core().Cluster().Get(importedKey(name))
 	ids := map[uint64]bool{}

@@ -6,12 +6,10 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/protocol/rabbitmq/acl"
 	"trine/internal/protocol/rabbitmq/declare"
 	"trine/internal/protocol/rabbitmq/route"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
-	"trine/internal/service/auth"
 )
 
 // Binding connects an exchange to a queue or to another exchange.
@@ -55,30 +53,6 @@ func hasOnly(t wire.Table, values map[string]wire.Value) bool {
 		}
 	}
 	return true
-}
-
-// checkBinding checks the permissions for adding or removing a binding. The default exchange can have none.
-func (c *Client) checkBinding(b *Binding) error {
-	typ := auth.Queue
-	if !b.ToQueue {
-		typ = auth.Exchange
-		if err := declare.NotDefault(b.Destination); err != nil {
-			return err
-		}
-	}
-	if err := declare.NotDefault(b.Source); err != nil {
-		return err
-	}
-	if err := c.rights.May(acl.Write, typ, b.Destination); err != nil {
-		return err
-	}
-	if err := c.rights.May(acl.Read, auth.Exchange, b.Source); err != nil {
-		return err
-	}
-	if x := c.broker.view.Exchange(c.vhost, b.Source); x != nil {
-		return c.rights.MayBind(x, b.Key)
-	}
-	return nil
 }
 
 // bindingEnds holds the source of a binding, and one of its two possible destinations.
@@ -244,4 +218,8 @@ func (ch *Channel) FindBindings(b Binding, done func([]Binding, error)) {
 		}
 		return ok(found)
 	}))
+}
+
+func (c *Client) checkBinding(b *Binding) error {
+	return c.rights.MayChangeBinding(c.broker.view, b.Source, b.ToQueue, b.Destination, b.Key)
 }

@@ -44,7 +44,7 @@ func (op operation) declareExchange(m *wire.ExchangeDeclare) error {
 	if err := declare.Reserved("exchange", name); err != nil {
 		return err
 	}
-	if err := c.checkForwarding(auth.Exchange, name, m.Arguments, "alternate-exchange"); err != nil {
+	if err := c.rights.MayForward(c.broker.view, auth.Exchange, name, m.Arguments, "alternate-exchange"); err != nil {
 		return op.retryOrFail(err, func() error { return op.declareExchange(m) })
 	}
 	if err := declare.Alternate(m.Arguments, declare.Subject{Kind: "exchange", Name: name, VHost: c.vhost}); err != nil {
@@ -99,24 +99,6 @@ func internalExchangeError(x *Exchange, vhost string) error {
 	return wire.Errorf(wire.AccessRefused, "cannot publish to internal exchange '%s' in vhost '%s'", x.Name, vhost)
 }
 
-// checkForwarding checks the permissions for the dead letter or alternate exchange that argument names.
-func (c *Client) checkForwarding(typ auth.Type, name string, args wire.Table, argument string) error {
-	if err := c.rights.MayAlso(typ, name, args, argument); err != nil {
-		return err
-	}
-	v, ok := args.Get(argument)
-	if !ok {
-		return nil
-	}
-	target, _ := v.Text()
-	var key *string
-	if v, ok := args.Get("x-dead-letter-routing-key"); ok && typ == auth.Queue {
-		text, _ := v.Text()
-		key = new(string(text))
-	}
-	return c.rights.MayFeed(c.broker.view.Exchange(c.vhost, string(target)), string(target), key)
-}
-
 // DeleteExchange deletes an exchange with its bindings. It succeeds if the exchange does not exist.
 func (ch *Channel) DeleteExchange(name string, ifUnused bool, done func(error)) {
 	op := operation{ch, ch.auditExchangeDeletion(name, done)}
@@ -132,25 +114,20 @@ func (op operation) deleteExchange(name string, ifUnused bool) error {
 		return op.retryOrFail(err, func() error { return op.deleteExchange(name, ifUnused) })
 	}
 	x := view.Exchange(c.vhost, name)
-	switch {
-	case x == nil:
+	if x == nil {
 		return op.afterSync(func() error {
 			if view.Exchange(c.vhost, name) != nil {
 				return op.deleteExchange(name, ifUnused)
 			}
 			return op.afterConfirmation(anyChange, op.succeed)
 		})
-	case x.Shared != nil:
-		return wire.Errorf(wire.AccessRefused, "exchange %s", x.Shared.Refusal())
-	case x.Revision == 0:
-		return wire.Errorf(wire.AccessRefused, "deletion of system exchange '%s' in vhost '%s' not allowed", name, c.vhost)
 	}
 	return op.update(func(tx *front.Tx) error {
 		if current := view.Exchange(c.vhost, name); current == nil || current.Revision != x.Revision {
 			return nil
 		}
-		if ifUnused && view.Used(x) {
-			return wire.Errorf(wire.PreconditionFailed, "exchange '%s' in vhost '%s' in use", name, c.vhost)
+		if err := c.broker.CheckExchangeDeletion(c.vhost, x, ifUnused); err != nil {
+			return err
 		} else if ifUnused {
 			topology.ReadBindings(tx, c.vhost, x)
 		}
@@ -162,4 +139,17 @@ func (op operation) deleteExchange(name string, ifUnused bool) error {
 		}
 		return op.succeed()
 	})
+}
+
+// CheckExchangeDeletion returns an error if an exchange cannot be deleted.
+func (b *Broker) CheckExchangeDeletion(vhost string, x *Exchange, ifUnused bool) error {
+	switch {
+	case x.Shared != nil:
+		return wire.Errorf(wire.AccessRefused, "exchange %s", x.Shared.Refusal())
+	case x.Revision == 0:
+		return wire.Errorf(wire.AccessRefused, "deletion of system exchange '%s' in vhost '%s' not allowed", x.Name, vhost)
+	case ifUnused && b.view.Used(x):
+		return wire.Errorf(wire.PreconditionFailed, "exchange '%s' in vhost '%s' in use", x.Name, vhost)
+	}
+	return nil
 }

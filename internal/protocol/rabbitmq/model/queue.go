@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"strings"
 
 	"trine/internal/core"
@@ -259,33 +260,39 @@ func (op operation) deleteQueue(d QueueDeletion, ok func(int64) error) error {
 	if q == nil {
 		return missing()
 	}
-	if err := c.checkDeletion(q, d); err != nil {
+	if err := cmp.Or(c.CheckOwner(q), b.CheckDeletion(q, d)); err != nil {
 		return err
 	}
 	if b.Down(q) || q.Kind == topology.Stream { // streams ignore both conditions
 		return op.removeQueue(q, d, core.QueueInfo{}, ok)
 	}
 	return op.readCounts(q, missing, func(info core.QueueInfo) error {
-		switch {
-		case d.IfUnused && len(info.Consumers) > 0:
-			return queueInUseError(q)
-		case d.IfEmpty && info.Ready+info.Delayed+info.Forwarding > 0:
-			return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' not empty", q.Name, q.VHost)
+		if err := d.CheckCounts(q, info); err != nil {
+			return err
 		}
 		return op.removeQueue(q, d, info, ok)
 	})
 }
 
-func (c *Client) checkDeletion(q *Queue, d QueueDeletion) error {
-	if err := c.CheckOwner(q); err != nil {
-		return err
+// CheckCounts returns an error if a queue does not meet the conditions of the deletion.
+func (d QueueDeletion) CheckCounts(q *Queue, info core.QueueInfo) error {
+	switch {
+	case d.IfUnused && len(info.Consumers) > 0:
+		return queueInUseError(q)
+	case d.IfEmpty && info.Ready+info.Delayed+info.Forwarding > 0:
+		return wire.Errorf(wire.PreconditionFailed, "queue '%s' in vhost '%s' not empty", q.Name, q.VHost)
 	}
+	return nil
+}
+
+// CheckDeletion returns an error if a queue cannot be deleted in this way, whatever it contains.
+func (b *Broker) CheckDeletion(q *Queue, d QueueDeletion) error {
 	switch {
 	case q.Shared != nil:
 		return wire.Errorf(wire.AccessRefused, "queue %s", q.Shared.Refusal())
 	case !d.IfUnused && !d.IfEmpty:
 		return nil
-	case c.broker.Down(q):
+	case b.Down(q):
 		return nodeDownError(q)
 	case q.Kind != topology.Quorum:
 		return nil

@@ -19,6 +19,13 @@ import (
 // ErrQueueLimit is the cause of an error of DeclareQueue if the virtual host may have no more queues.
 var ErrQueueLimit = errors.New("queue limit is reached")
 
+// QueueLimitError returns the error for a queue that would exceed the limit of its virtual host.
+func QueueLimitError(name, vhost string, limit int) error {
+	e := wire.Errorf(wire.PreconditionFailed, "cannot declare queue '%s': queue limit in vhost '%s' (%d) is reached", name, vhost, limit)
+	e.Cause = ErrQueueLimit
+	return e
+}
+
 // DeclareQueue creates a queue, or checks that the existing one is equivalent. It generates a name if m.Queue is
 // empty, omits the counts if m.NoWait is set, and ignores m.Passive. The model keeps m until done is called.
 func (ch *Channel) DeclareQueue(m *wire.QueueDeclare, done func(QueueStatus, error)) {
@@ -70,14 +77,11 @@ func (d *queueDeclaration) start() (err error) {
 	} else if q != nil {
 		return d.redeclare(q)
 	}
-	if err := c.checkForwarding(auth.Queue, d.name, m.Arguments, "x-dead-letter-exchange"); err != nil {
+	if err := c.rights.MayForward(c.broker.view, auth.Queue, d.name, m.Arguments, "x-dead-letter-exchange"); err != nil {
 		return d.retryOrFail(err, d.start)
 	}
 	if limit := b.view.Limit(c.vhost, topology.QueuesMax); limit >= 0 && b.view.QueueCount(c.vhost) >= limit {
-		e := wire.Errorf(wire.PreconditionFailed, "cannot declare queue '%s': queue limit in vhost '%s' (%d) is reached",
-			d.name, c.vhost, limit)
-		e.Cause = ErrQueueLimit
-		return e
+		return QueueLimitError(d.name, c.vhost, limit)
 	}
 	return d.create()
 }

@@ -2,8 +2,8 @@ package mqttapi
 
 import (
 	"cmp"
+	"context"
 	"fmt"
-	"strconv"
 	"unicode/utf8"
 
 	"trine/internal/core"
@@ -11,6 +11,7 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
+	"trine/internal/service/operation"
 )
 
 // The limits of responses.
@@ -38,7 +39,7 @@ type Retained struct {
 // RetainedList has the oldest retained messages that match a filter.
 type RetainedList struct {
 	Items []Retained `json:"items"`
-	More  int        `json:"more"` // matches beyond the limit
+	More  int        `json:"more" doc:"the number of matches beyond the limit"`
 }
 
 func retainedOf(vhost string, m *mqtt.RetainedMessage) Retained {
@@ -58,11 +59,7 @@ func retainedOf(vhost string, m *mqtt.RetainedMessage) Retained {
 
 // authorize checks the permissions that an MQTT client would need to subscribe to a filter (auth.Read) or to publish
 // to a topic (auth.Write).
-func (s *server) authorize(r *httpjson.Request, op auth.Op, topic string) error {
-	if err := s.requireTag(r, auth.ManagementTag); err != nil {
-		return err
-	}
-	vhost := vhostOf(r)
+func (s *server) authorize(r *httpjson.Request, vhost string, op auth.Op, topic string) error {
 	need := auth.Need{Op: op, Resource: auth.Resource{Type: auth.Exchange, Tenant: vhost, Name: s.Exchange}}
 	if err := s.allowIn(r, vhost, need); err != nil {
 		return err
@@ -71,7 +68,6 @@ func (s *server) authorize(r *httpjson.Request, op auth.Op, topic string) error 
 		return s.findVHost(r, vhost)
 	}
 	if err := auth.MissingRoutingKey(r.Caller, need, s.Server.RoutingKey(topic)); err != nil { // names a token's missing scope
-		auth.RecordDenial(r.Request, err)
 		return err
 	}
 	why := fmt.Sprintf("the topic permissions of user %q on exchange %q do not include %q", r.Caller.User, s.Exchange, topic)
@@ -91,25 +87,25 @@ func (s *server) mayUse(r *httpjson.Request, vhost string, op auth.Op, topic str
 	return t.MayRead(s.Server.RoutingKey(topic))
 }
 
-func (s *server) listRetained(r *httpjson.Request) (any, error) {
-	q := r.URL.Query()
-	filter := q.Get("filter")
+type retainedQuery struct {
+	VHostQuery
+	Filter string `query:"filter" doc:"a topic filter, such as sensors/#"`
+	Limit  int    `query:"limit" minimum:"1" maximum:"10000" doc:"the most messages to list (default 100)"`
+}
+
+func (s *server) listRetained(r *httpjson.Request, q retainedQuery) (*RetainedList, error) {
+	vhost, filter, limit := q.vhost(), q.Filter, cmp.Or(q.Limit, defaultLimit)
 	if filter != "" && !mqtttopic.ValidFilter(filter) {
 		return nil, httpjson.InvalidParameter("filter", filter, "is not a topic filter such as sensors/+/temperature or sensors/#")
 	}
-	limit, err := strconv.Atoi(cmp.Or(q.Get("limit"), strconv.Itoa(defaultLimit)))
-	if err != nil || limit < 1 || limit > LimitMax {
-		return nil, httpjson.InvalidParameter("limit", q.Get("limit"), "is not an integer between 1 and "+strconv.Itoa(LimitMax))
-	}
-	if err := s.authorize(r, auth.Read, cmp.Or(filter, "#")); err != nil {
+	if err := s.authorize(r, vhost, auth.Read, cmp.Or(filter, "#")); err != nil {
 		return nil, err
 	}
-	vhost := vhostOf(r)
 	messages, total, err := s.Server.Retained(r.Context(), vhost, filter, limit, previewBytes)
 	if err != nil {
 		return nil, err
 	}
-	list := RetainedList{Items: []Retained{}, More: max(total-limit, 0)}
+	list := &RetainedList{Items: []Retained{}, More: max(total-limit, 0)}
 	for i := range messages {
 		if s.mayUse(r, vhost, auth.Read, messages[i].Topic) {
 			list.Items = append(list.Items, retainedOf(vhost, &messages[i]))
@@ -118,37 +114,36 @@ func (s *server) listRetained(r *httpjson.Request) (any, error) {
 	return list, nil
 }
 
-// topic returns the topic of a request, if the caller may use it.
-func (s *server) topic(r *httpjson.Request, op auth.Op) (string, error) {
-	topic := r.URL.Query().Get("topic")
-	if err := s.requireTag(r, auth.ManagementTag); err != nil {
-		return "", err
-	}
-	if !mqtttopic.ValidTopic(topic) {
-		return "", httpjson.InvalidParameter("topic", topic, "is not a topic name; it must not be empty or contain + or #")
-	}
-	return topic, s.authorize(r, op, topic)
+type topicQuery struct {
+	VHostQuery
+	Topic string `query:"topic" required:"true"`
 }
 
-func (s *server) describeRetained(r *httpjson.Request) (any, error) {
-	topic, err := s.topic(r, auth.Read)
-	if err != nil {
-		return nil, err
+// findRetained returns the retained message of a topic, if the caller may use that topic.
+func (s *server) findRetained(r *httpjson.Request, q topicQuery, op auth.Op, bodyBytes int) (Retained, error) {
+	if !mqtttopic.ValidTopic(q.Topic) {
+		return Retained{}, httpjson.InvalidParameter("topic", q.Topic, "is not a topic name; it must not be empty or contain + or #")
 	}
-	messages, _, err := s.Server.Retained(r.Context(), vhostOf(r), topic, 1, bodyBytesMax)
-	if err != nil {
-		return nil, err
+	if err := s.authorize(r, q.vhost(), op, q.Topic); err != nil {
+		return Retained{}, err
 	}
-	if len(messages) == 0 {
-		return nil, &core.Error{Op: "find retained message", Name: topic, Kind: core.NotExist}
+	messages, _, err := s.Server.Retained(r.Context(), q.vhost(), q.Topic, 1, bodyBytes)
+	if err != nil || len(messages) == 0 {
+		return Retained{}, cmp.Or[error](err, &core.Error{Op: "find retained message", Name: q.Topic, Kind: core.NotExist})
 	}
-	return retainedOf(vhostOf(r), &messages[0]), nil
+	return retainedOf(q.vhost(), &messages[0]), nil
 }
 
-func (s *server) deleteRetained(r *httpjson.Request) (any, error) {
-	topic, err := s.topic(r, auth.Write)
-	if err != nil {
+func (s *server) describeRetained(r *httpjson.Request, q topicQuery) (Retained, error) {
+	return s.findRetained(r, q, auth.Read, bodyBytesMax)
+}
+
+func (s *server) deleteRetained(r *httpjson.Request, q topicQuery, _ httpjson.None) (*operation.Op[httpjson.None], error) {
+	if _, err := s.findRetained(r, q, auth.Write, previewBytes); err != nil {
 		return nil, err
 	}
-	return nil, s.Server.DeleteRetained(r.Context(), vhostOf(r), topic)
+	op := new(operation.Op[httpjson.None])
+	op.Add(func(ctx context.Context) error { return s.Server.DeleteRetained(ctx, q.vhost(), q.Topic) },
+		operation.Change{Action: operation.Delete, Kind: "retained message", VHost: q.vhost(), Name: q.Topic, Messages: 1})
+	return op, nil
 }

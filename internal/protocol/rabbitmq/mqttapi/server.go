@@ -1,7 +1,7 @@
 package mqttapi
 
 import (
-	"net/http"
+	"cmp"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -11,11 +11,10 @@ import (
 	"trine/internal/service/monitor"
 )
 
-const prefix = "/api/trine/v1/mqtt/"
-
 // Options are the dependencies of the routes.
 type Options struct {
-	httpjson.API
+	Gate     *auth.Gate
+	Core     front.Core
 	Server   *mqtt.Server
 	Exchange string // mqtt.exchange, whose permissions apply to retained messages
 	HasVHost func(name string) bool
@@ -24,36 +23,10 @@ type Options struct {
 
 type server struct{ Options }
 
-// Register adds the routes to a node's HTTP API.
-func Register(handle func(pattern string, h http.Handler), o Options) {
-	s := &server{o}
-	for route, serve := range map[string]func(*httpjson.Request) (any, error){
-		"GET " + prefix + "sessions":            s.listSessions,
-		"GET " + prefix + "session":             s.describeSession,
-		"DELETE " + prefix + "session":          s.deleteSession,
-		"GET " + prefix + "retained":            s.listRetained,
-		"GET " + prefix + "retained/message":    s.describeRetained,
-		"DELETE " + prefix + "retained/message": s.deleteRetained,
-	} {
-		handle(route, o.Endpoint(serve))
-	}
-}
-
-// requireTag refuses a caller who lacks auth.ManagementTag, auth.MonitoringTag or auth.AdministratorTag. Each of them
-// includes the previous ones.
-func (s *server) requireTag(r *httpjson.Request, tag string) error {
-	v, err := monitor.NewViewer(s.Gate, r.Caller)
-	if err == nil && (tag == auth.MonitoringTag && !v.Monitors() || tag == auth.AdministratorTag && !v.Administers()) {
-		err = v.MissingTag(tag)
-	}
-	auth.RecordDenial(r.Request, err)
-	return err
-}
-
 // allowIn is like Request.Allow, but also requires access to a virtual host.
 func (s *server) allowIn(r *httpjson.Request, vhost string, needs ...auth.Need) error {
 	enters := func() bool { return s.Gate.MayEnter(r.Caller, vhost) }
-	if !enters() && (front.Agreed(r.Context(), s.Cluster) != nil || !enters()) {
+	if !enters() && (front.Agreed(r.Context(), s.Core.Cluster()) != nil || !enters()) {
 		needs = append([]auth.Need{auth.VHostAccess(vhost)}, needs...) // fails, and names the cause
 	}
 	return r.Allow(needs...)
@@ -64,8 +37,41 @@ func (s *server) findVHost(r *httpjson.Request, name string) error {
 	if s.HasVHost(name) {
 		return nil
 	}
-	if err := front.Agreed(r.Context(), s.Cluster); err != nil || s.HasVHost(name) {
+	if err := front.Agreed(r.Context(), s.Core.Cluster()); err != nil || s.HasVHost(name) {
 		return err
 	}
 	return &core.Error{Op: "find virtual host", Name: name, Kind: core.NotExist}
 }
+
+// Routes returns the routes for MQTT sessions and retained messages.
+func Routes(o Options) []httpjson.Route {
+	s := &server{o}
+	spec := func(pattern string, summary string) httpjson.Spec {
+		return httpjson.Spec{Pattern: pattern, Access: httpjson.AnyTag, Summary: summary}
+	}
+	return []httpjson.Route{
+		httpjson.Read(spec("GET mqtt/sessions", "List MQTT sessions (requires the monitoring tag)"), s.listSessions),
+		httpjson.Read(spec("GET mqtt/session", "Get an MQTT session (requires the monitoring tag)"), s.describeSession),
+		httpjson.Change(spec("DELETE mqtt/session", "Disconnect an MQTT client, and delete its session and queue "+
+			"(requires the administrator tag, and the configure permission for the queue)"), s.deleteSession),
+		httpjson.Read(spec("GET mqtt/retained", "List retained messages (requires the permissions to subscribe)"), s.listRetained),
+		httpjson.Read(spec("GET mqtt/retained/message", "Get a retained message (requires the permissions to subscribe)"), s.describeRetained),
+		httpjson.Change(spec("DELETE mqtt/retained/message", "Delete a retained message (requires the permissions to publish)"), s.deleteRetained),
+	}
+}
+
+// requireTag refuses a caller who lacks auth.MonitoringTag or auth.AdministratorTag. The latter includes the former.
+// Unlike with httpjson.Monitoring, an access rule for the cluster does not replace the tag.
+func (s *server) requireTag(r *httpjson.Request, tag string) error {
+	if v := monitor.ViewerOf(s.Gate, r.Caller); tag == auth.MonitoringTag && !v.Monitors() || tag == auth.AdministratorTag && !v.Administers() {
+		return v.MissingTag(tag)
+	}
+	return nil
+}
+
+// VHostQuery selects a virtual host.
+type VHostQuery struct {
+	VHost string `query:"vhost" doc:"the virtual host (default /)"`
+}
+
+func (q VHostQuery) vhost() string { return cmp.Or(q.VHost, "/") }

@@ -1,17 +1,19 @@
 package mqttapi
 
 import (
-	"cmp"
 	"context"
-	"net/url"
 	"strings"
+	"time"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/mqtt"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
+	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
 )
 
 // The states of a session.
@@ -56,16 +58,20 @@ func sessionOf(i *mqtt.SessionInfo) Session {
 	return s
 }
 
+type sessionsQuery struct {
+	monitor.Paging
+	VHost string `query:"vhost" doc:"the virtual host (default: all)"`
+	State string `query:"state" enum:"connected,offline" empty:"ok"`
+	Name  string `query:"name" empty:"ok" doc:"a part of the client ID or of the username"`
+	All   bool   `query:"all" doc:"return all sessions in one page, without the numbers of ready messages"`
+}
+
 // listSessions requires the monitoring tag, which also shows the connections of all users and virtual hosts.
-func (s *server) listSessions(r *httpjson.Request) (any, error) {
+func (s *server) listSessions(r *httpjson.Request, q sessionsQuery) (*monitor.Page[Session], error) {
 	if err := s.requireTag(r, auth.MonitoringTag); err != nil {
 		return nil, err
 	}
-	q := r.URL.Query()
-	vhost, state, name := q.Get("vhost"), q.Get("state"), strings.ToLower(q.Get("name"))
-	if state != "" && state != Connected && state != Offline {
-		return nil, httpjson.InvalidParameter("state", state, "is not "+Connected+" or "+Offline)
-	}
+	vhost, state, name := q.VHost, q.State, strings.ToLower(q.Name)
 	if vhost != "" {
 		if err := s.findVHost(r, vhost); err != nil {
 			return nil, err
@@ -83,14 +89,10 @@ func (s *server) listSessions(r *httpjson.Request) (any, error) {
 			found = append(found, sessionOf(one))
 		}
 	}
-	if q.Get("all") != "" { // each page would read all sessions again
-		return monitor.Page[Session]{Items: found, Page: 1, Size: len(found), Pages: 1, Total: len(all), Filtered: len(found)}, nil
+	if q.All { // each page would read all sessions again
+		return &monitor.Page[Session]{Items: found, Page: 1, Size: len(found), Pages: 1, Total: len(all), Filtered: len(found)}, nil
 	}
-	var paging monitor.Paging
-	if err := httpjson.DecodeQuery(url.Values{"page": q["page"], "page_size": q["page_size"]}.Encode(), &paging); err != nil {
-		return nil, err
-	}
-	page := monitor.Cut(paging, found, len(all))
+	page := monitor.Cut(q.Paging, found, len(all))
 	s.addBacklogs(r.Context(), page.Items)
 	return page, nil
 }
@@ -115,32 +117,30 @@ func (s *server) addBacklogs(ctx context.Context, sessions []Session) {
 	}
 }
 
-// session returns the session that a request specifies.
-func (s *server) session(r *httpjson.Request) (mqtt.SessionInfo, error) {
-	vhost, id := vhostOf(r), r.URL.Query().Get("client_id")
-	if id == "" {
-		return mqtt.SessionInfo{}, httpjson.InvalidParameter("client_id", id, "must not be empty")
-	}
-	if err := s.findVHost(r, vhost); err != nil {
-		return mqtt.SessionInfo{}, err
-	}
-	return s.Server.Session(r.Context(), vhost, id)
+type sessionQuery struct {
+	VHostQuery
+	ClientID string `query:"client_id" required:"true"`
 }
 
-func (s *server) describeSession(r *httpjson.Request) (any, error) {
-	if err := s.requireTag(r, auth.MonitoringTag); err != nil {
-		return nil, err
+// session returns a session, if the caller has a tag.
+func (s *server) session(r *httpjson.Request, q sessionQuery, tag string) (mqtt.SessionInfo, error) {
+	if err := s.requireTag(r, tag); err != nil {
+		return mqtt.SessionInfo{}, err
 	}
-	info, err := s.session(r)
+	if err := s.findVHost(r, q.vhost()); err != nil {
+		return mqtt.SessionInfo{}, err
+	}
+	return s.Server.Session(r.Context(), q.vhost(), q.ClientID)
+}
+
+func (s *server) describeSession(r *httpjson.Request, q sessionQuery) (Session, error) {
+	info, err := s.session(r, q, auth.MonitoringTag)
 	return sessionOf(&info), err
 }
 
 // deleteSession requires what closing another user's connection and deleting the session's queue would require.
-func (s *server) deleteSession(r *httpjson.Request) (any, error) {
-	if err := s.requireTag(r, auth.AdministratorTag); err != nil {
-		return nil, err
-	}
-	info, err := s.session(r)
+func (s *server) deleteSession(r *httpjson.Request, q sessionQuery, _ httpjson.None) (*operation.Op[httpjson.None], error) {
+	info, err := s.session(r, q, auth.AdministratorTag)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,17 @@ func (s *server) deleteSession(r *httpjson.Request) (any, error) {
 	if err := s.allowIn(r, info.VHost, needs...); err != nil {
 		return nil, err
 	}
-	return nil, s.Server.DeleteSession(r.Context(), info.VHost, info.ClientID)
+	c := operation.Change{Action: operation.Delete, Kind: "MQTT session", VHost: info.VHost, Name: info.ClientID}
+	if queue := s.Core.Streams().Lookup(topology.StreamName(info.VHost, info.Queue)); queue != nil {
+		ctx, cancel := context.WithTimeout(r.Context(), countTimeout)
+		defer cancel()
+		counts, err := front.Await(ctx, func(done func(core.QueueInfo, error)) { s.Core.Queue().Inspect(queue.ID, done) })
+		c.Messages, c.Uncounted = counts.Messages(), err != nil
+	}
+	op := new(operation.Op[httpjson.None])
+	op.Add(func(ctx context.Context) error { return s.Server.DeleteSession(ctx, info.VHost, info.ClientID) }, c)
+	return op, nil
 }
 
-func vhostOf(r *httpjson.Request) string { return cmp.Or(r.URL.Query().Get("vhost"), "/") }
+// countTimeout keeps an unavailable queue from preventing the deletion of its session.
+const countTimeout = 2 * time.Second

@@ -8,8 +8,9 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/protocol"
-	"trine/internal/protocol/rabbitmq/management"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/operations"
+	"trine/internal/protocol/rabbitmq/schema"
 	"trine/internal/util/ctxtime"
 )
 
@@ -18,7 +19,7 @@ const firstMax = 3 * time.Second
 
 // begin makes what a new cluster is to have: its first users, then definitions. What the cluster does not take
 // yet is tried again until it does. What it can never take stops the node.
-func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model.FirstUser) error {
+func (c *Settings) begin(h *protocol.Host, service *operations.Service, first model.FirstUser) error {
 	log := h.Log
 	definitions, err := readDefinitions(c.Definitions)
 	if err != nil {
@@ -28,7 +29,7 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model
 		warnWithoutAdministrator(h)
 	}
 	var steps []func(context.Context) error
-	if createUsers := c.initialUsers(tools, first, definitions, log); createUsers != nil {
+	if createUsers := c.initialUsers(service, first, definitions, log); createUsers != nil {
 		h.Gate.SetFirstUserPending(true)
 		create := func(ctx context.Context) error {
 			var err error
@@ -46,7 +47,7 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model
 	}
 	if definitions != nil {
 		steps = append(steps, func(ctx context.Context) error {
-			result, err := tools.ImportIfChanged(ctx, c.Definitions, definitions)
+			result, err := schema.ImportIfChanged(ctx, service, c.Definitions, definitions)
 			if err != nil {
 				return fmt.Errorf("--definitions %q: %w", c.Definitions, err)
 			}
@@ -77,16 +78,16 @@ func (c *Settings) begin(h *protocol.Host, tools *management.Server, first model
 	return nil
 }
 
-func logImport(log *slog.Logger, result management.ImportResult) {
+func logImport(log *slog.Logger, result schema.ImportResult) {
 	switch result {
-	case management.Imported:
+	case schema.Imported:
 		log.Info("imported definitions")
-	case management.ImportedWithoutUsers:
+	case schema.ImportedWithoutUsers:
 		log.Warn("imported definitions without users and permissions, because an earlier release has imported those",
 			"remedy", "if you have changed them in the file since the last start, post it to /api/definitions")
-	case management.ImportUnchanged:
+	case schema.ImportUnchanged:
 		log.Info("--definitions skipped because the cluster has already imported this file")
-	case management.ImportNotPrimary:
+	case schema.ImportNotPrimary:
 		log.Info("--definitions ignored because this cluster is not the primary")
 	}
 }

@@ -8,12 +8,13 @@ import (
 	"slices"
 
 	"trine/internal/protocol"
-	"trine/internal/protocol/rabbitmq/management"
 	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/operations"
+	"trine/internal/protocol/rabbitmq/schema"
 )
 
 // initialUsers returns the function that replaces guest in a new cluster, or nil if no users are configured.
-func (c *Settings) initialUsers(tools *management.Server, first model.FirstUser, definitions []byte,
+func (c *Settings) initialUsers(service *operations.Service, first model.FirstUser, definitions []byte,
 	log *slog.Logger) func(context.Context) error {
 	if user := c.UserWithoutPassword(); user != "" {
 		log.Warn("default_user was not created because no password is set", "user", user)
@@ -22,12 +23,12 @@ func (c *Settings) initialUsers(tools *management.Server, first model.FirstUser,
 	if c.witnessDefinitions != "" {
 		definitions, _ = readDefinitions(c.witnessDefinitions) // a witness does not need the file
 	}
-	configured, defined := first != model.FirstUser{}, management.DefinedUsers(definitions)
+	configured, defined := first != model.FirstUser{}, schema.DefinedUsers(definitions)
 	first.Name, first.Password = cmp.Or(first.Name, "guest"), cmp.Or(first.Password, "guest")
 	first.VHost = cmp.Or(first.VHost, "/")
 	if len(defined) > 0 && isDefaultUser(first) {
 		return func(ctx context.Context) error {
-			replaced, err := tools.ReplaceGuest(ctx, definitions, first.VHost)
+			replaced, err := schema.ReplaceGuest(ctx, service, definitions, first.VHost)
 			if err != nil {
 				return fmt.Errorf("--definitions %q: %w", cmp.Or(c.Definitions, c.witnessDefinitions), err)
 			}
@@ -43,7 +44,7 @@ func (c *Settings) initialUsers(tools *management.Server, first model.FirstUser,
 	if slices.Contains(defined, first.Name) {
 		log.Warn("definitions file overrides the password and tags of default_user", "user", first.Name)
 	}
-	return func(ctx context.Context) error { return createFirstUser(ctx, tools, first, log) }
+	return func(ctx context.Context) error { return createFirstUser(ctx, service, first, log) }
 }
 
 // isDefaultUser reports whether u is guest with the password guest. Many configuration files repeat these defaults,
@@ -62,12 +63,12 @@ func (c *Settings) KeepsDefaultUser() bool {
 // DefinedUsers reads a definitions file, and returns the names of its users.
 func DefinedUsers(path string) ([]string, error) {
 	file, err := readDefinitions(path)
-	return management.DefinedUsers(file), err
+	return schema.DefinedUsers(file), err
 }
 
 // createFirstUser creates the administrator of a new cluster. An older cluster keeps its users.
-func createFirstUser(ctx context.Context, tools *management.Server, u model.FirstUser, log *slog.Logger) error {
-	created, err := tools.First(ctx, u)
+func createFirstUser(ctx context.Context, service *operations.Service, u model.FirstUser, log *slog.Logger) error {
+	created, err := schema.CreateFirstUser(ctx, service, u)
 	switch {
 	case err != nil:
 		return err

@@ -6,7 +6,6 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt"
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
 	"trine/internal/protocol/rabbitmq/mqttapi"
-	"trine/internal/service/httpjson"
 )
 
 // startMQTT starts the MQTT server and its HTTP routes. A node without a listener needs them too, because it may lead
@@ -15,8 +14,8 @@ func startMQTT(h *protocol.Host, b *model.Broker, config settings.MQTT) *mqtt.Se
 	server := mqtt.New(b, h.Core, config)
 	h.Closing(server.Close)
 	h.HTTP.Tell(mqtt.Monitor{Server: server, Disk: h.Disk})
-	mqttapi.Register(h.HTTP.Handle, mqttapi.Options{API: httpjson.API{Gate: h.Gate, Cluster: h.Core.Cluster()},
+	h.HTTP.Route(mqttapi.Routes(mqttapi.Options{Gate: h.Gate, Core: h.Core,
 		Server: server, Exchange: config.Exchange, Survey: h.HTTP.Survey,
-		HasVHost: func(name string) bool { return b.View().HasHost(name) }})
+		HasVHost: func(name string) bool { return b.View().HasHost(name) }})...)
 	return server
 }

@@ -24,6 +24,8 @@ import (
 	"trine/internal/protocol/rabbitmq/migration"
 	"trine/internal/protocol/rabbitmq/model"
 	"trine/internal/protocol/rabbitmq/mqtt"
+	"trine/internal/protocol/rabbitmq/operations"
+	"trine/internal/protocol/rabbitmq/schema"
 	"trine/internal/protocol/rabbitmq/transfer"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/httpjson"
@@ -143,7 +145,7 @@ func (c *Settings) CheckFiles() error {
 	if err != nil || file == nil {
 		return err
 	}
-	if err := management.CheckEntries(file); err != nil {
+	if err := schema.CheckEntries(file); err != nil {
 		return fmt.Errorf("--definitions %q: %w", c.Definitions, err)
 	}
 	return nil
@@ -156,7 +158,7 @@ func readDefinitions(path string) ([]byte, error) {
 	}
 	file, err := textfile.Read(path, textfile.LargeMax)
 	if err == nil {
-		err = management.CheckDefinitions(file)
+		err = schema.CheckDefinitions(file)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--definitions %q: %w", path, err)
@@ -259,12 +261,13 @@ func (c *Settings) front(h *protocol.Host, parsed *options) (*amqp091.Front, *se
 		}
 	}
 	transfers := startTransfers(h, a, c.LoopbackUsers())
+	service := &operations.Service{Front: a, Log: h.Log, Transfers: transfers, Activity: h.Activity, HasBucket: h.Tier.Configured(), Autostart: c.Autostart}
+	h.HTTP.Define(schema.Provider{Service: service})
 	tools := management.New(a, management.Options{Dir: h.Data, TLS: all, Log: h.Log, Call: h.Call, Disk: h.Room, Short: memoryAlarm(h),
-		Survey: h.HTTP.Survey, Transfers: transfers, Autostart: c.Autostart, StreamAddress: streams.listenAddress,
-		HasBucket: h.Tier.Configured(), DisconnectUser: h.HTTP.DisconnectUser, Activity: h.Activity})
+		Survey: h.HTTP.Survey, Operations: service, StreamAddress: streams.listenAddress, DisconnectUser: h.HTTP.DisconnectUser})
 	h.HTTP.ListJobs(func(user string) []protocol.Job { return transfer.JobsOf(h.Core.Cluster(), a.View(), user) })
 	h.Closing(tools.Close)
-	h.Links.Register(links.RabbitMQ, &migration.Driver{Front: a, Management: tools, Transfers: transfers, Links: h.Links,
+	h.Links.Register(links.RabbitMQ, &migration.Driver{Front: a, Operations: service, Transfers: transfers, Links: h.Links,
 		Budget: h.Budget, Log: h.Log})
 	if !slices.ContainsFunc(c.Listeners(&h.Node), func(l protocol.Listener) bool { return *l.At != protocol.Off }) {
 		h.HTTP.Handle("GET /api/whoami", h.HTTP.WhoAmI())
@@ -279,7 +282,7 @@ func (c *Settings) front(h *protocol.Host, parsed *options) (*amqp091.Front, *se
 		h.HTTP.Operate(tools)
 		h.HTTP.ServeBulk(h.Protocol, management.Bulk{Front: a})
 	}
-	return a, s, c.begin(h, tools, o.First) // users apply to all protocols, so also without an AMQP listener
+	return a, s, c.begin(h, service, o.First) // users apply to all protocols, so also without an AMQP listener
 }
 
 // live lets the limits of clients change.

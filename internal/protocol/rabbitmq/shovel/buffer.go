@@ -16,12 +16,12 @@ import (
 
 // bufferName returns a name that no other shovel uses on the source.
 func (s *shovel) bufferName() string {
-	name := "shovel: " + s.parameter.VHost + ":" + s.parameter.Name
+	name := BufferPrefix + s.parameter.VHost + ":" + s.parameter.Name
 	if slices.ContainsFunc(s.Source.URIs, func(u client.URI) bool { return !u.Local() }) {
 		name += " -> " + s.front.UniqueName()
 	}
 	if len(name) > wire.ShortMax {
-		return fmt.Sprintf("shovel: %x", sha256.Sum256([]byte(name)))
+		return fmt.Sprintf("%s%x", BufferPrefix, sha256.Sum256([]byte(name)))
 	}
 	return name
 }
@@ -121,3 +121,6 @@ func (s *shovel) successor() (next *shovel, exists bool) {
 func (s *shovel) warn(message string, err error) {
 	s.shovels.Log.Warn(message, "front", "amqp", "vhost", s.parameter.VHost, "name", s.parameter.Name, "queue", s.buffer, "err", err)
 }
+
+// BufferPrefix begins the name of the queue that collects the messages of a shovel's source exchange.
+const BufferPrefix = "shovel: "

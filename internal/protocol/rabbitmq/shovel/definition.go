@@ -2,7 +2,9 @@ package shovel
 
 import (
 	"errors"
+	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"trine/internal/core"
@@ -89,10 +91,26 @@ func Parse(name string, value any) (*Definition, error) {
 	if err := r.finish(); err != nil {
 		return nil, err
 	}
+	if d.loops() {
+		return nil, fmt.Errorf("the source and the destination are the same queue %q, so its messages would be forwarded forever; "+
+			"change one of them, or set src-delete-after", *d.Source.queue)
+	}
 	if d.Source.exchange != nil && d.Source.key == nil {
 		d.Source.key = new("")
 	}
 	return d, nil
+}
+
+// loops reports whether the shovel would publish to its source queue without an end.
+func (d *Definition) loops() bool {
+	target := d.Dest.queue
+	if d.Dest.exchange != nil && *d.Dest.exchange == "" {
+		target = d.Dest.key
+	}
+	if d.Source.queue == nil || target == nil || *target != *d.Source.queue || d.deleteAfter != never || d.lifetime > 0 {
+		return false
+	}
+	return slices.ContainsFunc(d.Source.URIs, func(from client.URI) bool { return slices.ContainsFunc(d.Dest.URIs, from.SameVHost) })
 }
 
 // CheckVersion returns an error if some nodes of a cluster with this version might be unable to run the shovel.

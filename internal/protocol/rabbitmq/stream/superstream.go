@@ -74,9 +74,9 @@ func CreateSuperStream(ch *model.Channel, exchange string, streams, keys []strin
 	for i, name := range streams {
 		streams[i] = declare.Name(name)
 	}
-	arguments, err := queueArguments(properties)
+	arguments, err := CheckSuperStream(exchange, streams, keys, properties)
 	refused := func(_ string, err error) { c.Auditor().Record("exchange.create", exchange, err) }
-	if err := cmp.Or(err, checkSuperStream(exchange, streams, keys)); err != nil {
+	if err != nil {
 		refused(exchange, err)
 		finish(err)
 		return
@@ -85,7 +85,7 @@ func CreateSuperStream(ch *model.Channel, exchange string, streams, keys []strin
 	steps := []step{checkStep(ch, refused, auth.Exchange, acl.Configure, exchange),
 		checkStep(ch, refused, auth.Exchange, acl.Read, exchange),
 		checkStep(ch, refused, auth.Queue, acl.Configure, streams...), checkStep(ch, refused, auth.Queue, acl.Write, streams...)}
-	steps = append(steps, ch.Sync, func(done func(error)) { done(checkUnused(c, exchange, streams)) }, func(done func(error)) {
+	steps = append(steps, ch.Sync, func(done func(error)) { done(CheckUnused(c.Broker().View(), c.VHost(), exchange, streams)) }, func(done func(error)) {
 		undo = append(undo, exchangeDeletion(ch, exchange))
 		ch.DeclareExchange(&amqpwire.ExchangeDeclare{Exchange: exchange, Type: "direct", Durable: true,
 			Arguments: amqpwire.Table(nil).PutBool("x-super-stream", true)}, done)
@@ -105,6 +105,12 @@ func CreateSuperStream(ch *model.Channel, exchange string, streams, keys []strin
 		}
 		runSteps(undo, func(error) { finish(err) })
 	})
+}
+
+// CheckSuperStream validates a new super stream, and returns the arguments of its partitions.
+func CheckSuperStream(exchange string, streams, keys []string, properties wire.Properties) (amqpwire.Table, error) {
+	arguments, err := queueArguments(properties)
+	return arguments, cmp.Or(err, checkSuperStream(exchange, streams, keys))
 }
 
 // checkSuperStream validates the names of a new super stream.
@@ -127,9 +133,8 @@ func checkSuperStream(exchange string, streams, keys []string) error {
 	return err
 }
 
-// checkUnused fails if a part of a new super stream exists already.
-func checkUnused(c *model.Client, exchange string, streams []string) error {
-	view, vhost := c.Broker().View(), c.VHost()
+// CheckUnused fails if a part of a new super stream exists already.
+func CheckUnused(view *topology.View, vhost, exchange string, streams []string) error {
 	if view.Exchange(vhost, exchange) != nil {
 		return wire.Errorf(wire.StreamExists, "exchange %q already exists", exchange)
 	}

@@ -155,11 +155,10 @@ func setIn(list []*Policy, vhost, name string, d core.Document) []*Policy {
 	if err != nil {
 		return list // refused by SetPolicy
 	}
-	list = append(list, n)
-	slices.SortStableFunc(list, func(a, b *Policy) int {
-		return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Name, b.Name))
+	at, _ := slices.BinarySearchFunc(list, n, func(a, b *Policy) int {
+		return cmp.Or(cmp.Compare(b.Priority, a.Priority), cmp.Compare(a.Name, b.Name), -1)
 	})
-	return list
+	return slices.Insert(list, at, n)
 }
 
 // exchanges stands for the kind of what is no queue.

@@ -52,11 +52,9 @@ func HostContents(c front.Core, name string, n int) (changes []core.Change) {
 		changes = append(changes, c)
 		return len(changes) >= n
 	}
-	for _, prefix := range hostStreams {
-		for _, s := range c.Streams().List(prefix + escape(name) + "/") {
-			if full(core.Change{Stream: s.Name, IfID: s.ID}) {
-				return changes
-			}
+	for _, s := range HostStreams(c, name) {
+		if full(core.Change{Stream: s.Name, IfID: s.ID}) {
+			return changes
 		}
 	}
 	for _, prefix := range slices.Concat(hostDocuments, hostSettings) { // an earlier release may have added settings
@@ -76,4 +74,12 @@ func HostContents(c front.Core, name string, n int) (changes []core.Change) {
 		}
 	}
 	return changes
+}
+
+// HostStreams returns the streams that store a virtual host's queues, and its delayed, recent and retained messages.
+func HostStreams(c front.Core, name string) (all []*core.Stream) {
+	for _, prefix := range hostStreams {
+		all = append(all, c.Streams().List(prefix+escape(name)+"/")...)
+	}
+	return all
 }

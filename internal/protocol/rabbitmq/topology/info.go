@@ -209,9 +209,11 @@ func (v *View) Sizes() (queues, exchanges int) {
 
 // each calls fn for one virtual host, or for all in order. Lock held.
 func (v *View) each(name string, fn func(*vhost)) {
-	for _, n := range sortedKeys(v.vhosts) {
-		if name == "" || n == name {
+	if name == "" {
+		for _, n := range sortedKeys(v.vhosts) {
 			fn(v.vhosts[n])
 		}
+	} else if h := v.vhosts[name]; h != nil {
+		fn(h)
 	}
 }

@@ -16,7 +16,8 @@ const (
 // version on, it has no effect.
 const MQTTQueueLength = 1_000_000
 
-func isMQTTQueue(name string) bool {
+// IsMQTTQueue reports whether a queue belongs to MQTT subscriptions.
+func IsMQTTQueue(name string) bool {
 	return strings.HasPrefix(name, MQTTSessionPrefix) || strings.HasPrefix(name, MQTTSharedPrefix)
 }
 

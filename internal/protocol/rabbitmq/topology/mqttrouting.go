@@ -38,7 +38,7 @@ func (b *BindingDoc) MQTTFilter() string {
 
 // exactFilter returns the filter of a binding that is a session's or a shared subscription, or "" if it is unknown.
 func (b *BindingDoc) exactFilter() string {
-	if !b.ToQueue || !isMQTTQueue(b.Destination) {
+	if !b.ToQueue || !IsMQTTQueue(b.Destination) {
 		return ""
 	}
 	if strings.HasPrefix(b.Destination, MQTTSessionPrefix) {
@@ -58,7 +58,7 @@ func (b *Binding) matchesLevels() bool {
 		return true
 	}
 	if b.ToQueue {
-		return b.queue.Relay || isMQTTQueue(b.Destination)
+		return b.queue.Relay || IsMQTTQueue(b.Destination)
 	}
 	return b.exchange.Kind == route.FederationUpstream
 }

@@ -54,7 +54,7 @@ type Effective struct {
 
 func (p *policies) effective(vhost, queue string, l Label) *Effective {
 	e := &Effective{user: strongest(p.list, vhost, queue, l.Kind),
-		operator: strongest(p.operators, vhost, queue, l.Kind), version: p.version, replicas: p.replicas, mqtt: isMQTTQueue(queue)}
+		operator: strongest(p.operators, vhost, queue, l.Kind), version: p.version, replicas: p.replicas, mqtt: IsMQTTQueue(queue)}
 	if e.user != nil {
 		e.PolicyDefinition = e.user.Definition
 	}

@@ -191,3 +191,20 @@ func (v *View) storeChanged(s *core.Stream, gone bool) {
 	v.pruneHost(vhost)
 	v.advance()
 }
+
+// NewExchange returns an exchange that belongs to no view, for checking bindings to one that does not exist yet.
+func NewExchange(name string, doc ExchangeDoc) *Exchange {
+	x := &Exchange{ExchangeDoc: doc, Name: name}
+	x.compile(0)
+	return x
+}
+
+// Predeclared is like NewExchange for an exchange that every virtual host has. It returns nil for other names.
+func Predeclared(name string) *Exchange {
+	for _, p := range predeclared {
+		if p.name == name {
+			return NewExchange(name, ExchangeDoc{Type: p.typ, Durable: true})
+		}
+	}
+	return nil
+}

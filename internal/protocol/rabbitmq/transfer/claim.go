@@ -86,9 +86,8 @@ func (spec *Spec) failure(reason string) []byte {
 	return value
 }
 
-// Restart makes a transfer reconnect, on whichever node it runs. It returns core.NotExist for an unknown transfer, and
-// core.Invalid for a stopped one.
-func (s *Supervisor) Restart(ctx context.Context, kind, vhost, name string) error {
+// CheckRestart returns an error if a transfer does not exist, or is stopped.
+func (s *Supervisor) CheckRestart(kind, vhost, name string) error {
 	specs := s.sources[kind]()
 	i := slices.IndexFunc(specs, func(spec Spec) bool { return spec.VHost == vhost && spec.Name == name })
 	if i < 0 {
@@ -96,6 +95,15 @@ func (s *Supervisor) Restart(ctx context.Context, kind, vhost, name string) erro
 	}
 	if reason := specs[i].Stopped; reason != "" {
 		return &core.Error{Op: "restart " + kind, Name: name, Kind: core.Invalid, Detail: reason}
+	}
+	return nil
+}
+
+// Restart makes a transfer reconnect, on whichever node it runs. It returns core.NotExist for an unknown transfer, and
+// core.Invalid for a stopped one.
+func (s *Supervisor) Restart(ctx context.Context, kind, vhost, name string) error {
+	if err := s.CheckRestart(kind, vhost, name); err != nil {
+		return err
 	}
 	claim, claimed := s.cluster.Get(claimPrefix + transferID(kind, vhost, name))
 	if !claimed {

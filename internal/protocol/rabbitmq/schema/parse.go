@@ -1,4 +1,4 @@
-package management
+package schema
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/agnivade/levenshtein"
 
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/util/textfile"
 )
 
@@ -20,7 +21,7 @@ import (
 var Sections = []string{"users", "vhosts", "permissions", "topic_permissions", "exchanges",
 	"global_parameters", "policies", "parameters", "queues", "bindings"}
 
-// ErrNoObject is returned by Definitions for input that is not a JSON object.
+// ErrNoObject is returned by Parse for input that is not a JSON object.
 var ErrNoObject = errors.New("expected a JSON object, as exported by GET /api/definitions")
 
 // SyntaxError reports where a definitions file stops being valid JSON.
@@ -33,9 +34,9 @@ func (e *SyntaxError) Error() string {
 	return fmt.Sprintf("invalid JSON at line %d, column %d: %s", e.Line, e.Column, e.Cause)
 }
 
-// Definitions parses a definitions file. It rejects JSON that would import as nothing or only in part:
+// Parse parses a definitions file. It rejects JSON that would import as nothing or only in part:
 // a saved error response, another kind of document, a misspelled section, or several documents in one file.
-func Definitions(file []byte) (object, error) {
+func Parse(file []byte) (object, error) {
 	file, err := io.ReadAll(textfile.NewReader(bytes.NewReader(file)))
 	if err != nil {
 		return nil, err
@@ -93,9 +94,9 @@ func checkSections(o object) error {
 	switch {
 	case len(keys) == 0 || slices.ContainsFunc(keys, known):
 		return nil
-	case text(o, "error") != "":
+	case apijson.Text(o, "error") != "":
 		return fmt.Errorf("the file contains an HTTP error response (%q, %q) instead of definitions; export them again",
-			text(o, "error"), text(o, "reason"))
+			apijson.Text(o, "error"), apijson.Text(o, "reason"))
 	}
 	return fmt.Errorf("no definitions found: expected at least one of the keys %s", strings.Join(Sections, ", "))
 }

@@ -1,31 +1,12 @@
 package management
 
 import (
-	"encoding/json"
+	"errors"
 	"fmt"
-	"maps"
-	"slices"
-	"strings"
 
+	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/wire"
 )
-
-// table makes a field table of a JSON object: whole numbers are 64 bits wide, as
-// RabbitMQ makes them.
-func table(v any) (wire.Table, error) {
-	if v == nil {
-		return nil, nil
-	}
-	o, ok := v.(object)
-	if !ok {
-		return nil, bad("arguments must be an object")
-	}
-	t, err := wire.TableOf(o)
-	if err != nil {
-		return nil, bad(err.Error())
-	}
-	return t, nil
-}
 
 // fieldsOf reads a message's properties from JSON.
 func fieldsOf(o object) (wire.Properties, error) {
@@ -37,25 +18,25 @@ func fieldsOf(o object) (wire.Properties, error) {
 		}
 		s := fmt.Sprint(v)
 		if len(s) > wire.ShortMax {
-			return nil, bad(p.Name + " is too long")
+			return nil, apijson.Bad(p.Name + " is too long")
 		}
 		f.Flags |= p.Flag
 		*p.Field(&f) = []byte(s)
 	}
 	if h, ok := o["headers"]; ok {
-		t, err := table(h)
+		t, err := apijson.Table(h)
 		if err != nil {
 			return nil, err
 		}
 		f.Flags, f.Headers = f.Flags|wire.HasHeaders, t
 	}
-	if n, ok := number(o, "delivery_mode"); ok {
+	if n, ok := apijson.Number(o, "delivery_mode"); ok {
 		f.Flags, f.DeliveryMode = f.Flags|wire.HasDeliveryMode, uint8(n)
 	}
-	if n, ok := number(o, "priority"); ok {
+	if n, ok := apijson.Number(o, "priority"); ok {
 		f.Flags, f.Priority = f.Flags|wire.HasPriority, uint8(n)
 	}
-	if n, ok := number(o, "timestamp"); ok {
+	if n, ok := apijson.Number(o, "timestamp"); ok {
 		f.Flags, f.Timestamp = f.Flags|wire.HasTimestamp, uint64(n)
 	}
 	return f.Append(nil), nil
@@ -88,27 +69,12 @@ func propertiesOf(p wire.Properties) any {
 	return o
 }
 
-// erlang shows a value as RabbitMQ's errors do.
-func erlang(v any) string {
-	switch v := v.(type) {
-	case nil:
-		return "null"
-	case string:
-		return fmt.Sprintf("<<%q>>", v)
-	case json.Number:
-		return v.String()
-	case []any:
-		parts := make([]string, len(v))
-		for i, e := range v {
-			parts[i] = erlang(e)
-		}
-		return "[" + strings.Join(parts, ",") + "]"
-	case object:
-		parts := []string{}
-		for _, k := range slices.Sorted(maps.Keys(v)) {
-			parts = append(parts, fmt.Sprintf("{<<%q>>,%s}", k, erlang(v[k])))
-		}
-		return "[" + strings.Join(parts, ",") + "]"
+// fromChannel is the same where a message was published or asked for: RabbitMQ gives
+// the reply whole.
+func fromChannel(err error) error {
+	var e *wire.Error
+	if errors.As(err, &e) && e.Code != wire.NotFound && e.Code != wire.AccessRefused {
+		return apijson.Bad(fmt.Sprintf("%d %s", e.Code, e.Error()))
 	}
-	return fmt.Sprint(v)
+	return apijson.FromBroker(err)
 }

@@ -1,0 +1,149 @@
+package operations
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"trine/internal/core"
+	"trine/internal/protocol/rabbitmq/acl"
+	"trine/internal/protocol/rabbitmq/amqp091"
+	"trine/internal/protocol/rabbitmq/apijson"
+	"trine/internal/protocol/rabbitmq/declare"
+	"trine/internal/protocol/rabbitmq/model"
+	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/auth"
+	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
+	"trine/internal/util/english"
+	"trine/internal/util/uptime"
+)
+
+// inspectQueue checks that the caller may take messages from a queue, and returns its counts if they are known. what is
+// RabbitMQ's name for the action.
+func (s *Session) inspectQueue(ctx context.Context, request Queue, what string) (info core.QueueInfo, counted bool, err error) {
+	var q *topology.Queue
+	_, err = s.checkMethod(ctx, request.VHost, func(rights *acl.Rights) (_ method, err error) {
+		if q, err = s.findQueue(request, rights, acl.Read); err == nil && q.Kind == topology.Stream {
+			err = declare.NotOfStreams(what, q)
+		}
+		return method{}, err
+	})
+	if err != nil {
+		return info, false, apijson.FromBroker(err)
+	}
+	info, counted = s.count(ctx, q.Stream)[q.Stream.ID]
+	return info, counted, nil
+}
+
+// onChannel runs an action of the model with the caller's permissions, and returns its count.
+func (s *Session) onChannel(ctx context.Context, q Queue, start func(ch *model.Channel, name string, done func(int64, error))) (int64, error) {
+	conn := amqp091.OpenLocal(s.Front, s.Caller, q.VHost, s.Client)
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	var count atomic.Int64
+	err := conn.Run(ctx, func(ch *model.Channel, done func(error)) {
+		start(ch, q.Name, func(n int64, err error) {
+			count.Store(n)
+			done(err)
+		})
+	})
+	return count.Load(), apijson.FromBroker(err)
+}
+
+// PurgeQueue deletes the messages of a queue that are not delivered to a consumer.
+func PurgeQueue(ctx context.Context, s *Session, q Queue) (*operation.Op[monitor.Purged], error) {
+	info, counted, err := s.inspectQueue(ctx, q, "queue.purge")
+	if err != nil {
+		return nil, err
+	}
+	c, op := run(q, "Purge"), new(operation.Op[monitor.Purged])
+	var changes []operation.Change
+	if c.Messages, c.Uncounted = info.Messages()-info.Lent, !counted; c.Destroys() {
+		changes = append(changes, c)
+	}
+	op.Add(func(ctx context.Context) (err error) {
+		op.Result.Purged, err = s.onChannel(ctx, q, (*model.Channel).PurgeQueue)
+		return err
+	}, changes...)
+	return op, nil
+}
+
+// Requeue makes a batch of the messages ready that the default delivery limit has set aside.
+func Requeue(ctx context.Context, s *Session, q Queue) (*operation.Op[monitor.Requeued], error) {
+	if _, _, err := s.inspectQueue(ctx, q, "requeue"); err != nil {
+		return nil, err
+	}
+	op := new(operation.Op[monitor.Requeued])
+	op.Add(func(ctx context.Context) (err error) {
+		op.Result.Requeued, err = s.onChannel(ctx, q, (*model.Channel).RequeueSetAside)
+		return err
+	}, run(q, "Requeue the messages that are set aside in"))
+	return op, nil
+}
+
+// MoveMessages publishes the ready messages of a queue to another one in the same virtual host, for at most the given time.
+// It stops when the destination is full.
+func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit time.Duration) (*operation.Op[monitor.MovedMessages], error) {
+	info, counted, err := s.inspectQueue(ctx, from, "basic.get")
+	if err != nil {
+		return nil, err
+	}
+	target := s.Front.View().Queue(from.VHost, to)
+	if target == nil {
+		return nil, Missing(Queue{VHost: from.VHost, Name: to})
+	}
+	_, err = s.checkMethod(ctx, from.VHost, func(rights *acl.Rights) (method, error) {
+		return method{}, cmp.Or(rights.MayKnow(auth.Queue, to), rights.May(acl.Write, auth.Exchange, ""))
+	})
+	if err != nil {
+		return nil, apijson.FromBroker(err)
+	}
+	c, op := run(from, "Move the ready messages of"), new(operation.Op[monitor.MovedMessages])
+	if c.Text += fmt.Sprintf(" to queue %q", to); counted {
+		c.Set("ready messages", english.Number(info.Ready), "0")
+	}
+	if there, ok := s.count(ctx, target.Stream)[target.Stream.ID]; ok && target.Stream.Queue != nil {
+		if room, _ := target.Stream.Queue.Room(&there); room < info.Ready {
+			op.Warn("queue %q has room for %s of the %s messages; the move stops when it is full", to, english.Number(room), english.Number(info.Ready))
+		}
+	}
+	op.Add(func(ctx context.Context) (err error) {
+		op.Result, err = s.move(ctx, from, to, uptime.Now().Add(limit))
+		if err = apijson.FromBroker(err); err != nil && op.Result.Moved > 0 {
+			c := run(from, fmt.Sprintf("Move %s messages of", english.Number(op.Result.Moved)))
+			return operation.Partial([]operation.Change{c}, err)
+		}
+		return err
+	}, c)
+	return op, nil
+}
+
+func (s *Session) move(ctx context.Context, from Queue, to string, until time.Time) (result monitor.MovedMessages, err error) {
+	conn := amqp091.OpenLocal(s.Front, s.Caller, from.VHost, s.Client)
+	defer conn.Close()
+	count := func(queue string) (int64, error) {
+		m, err := conn.Call(ctx, &wire.QueueDeclare{Queue: queue, Passive: true})
+		if err != nil {
+			return 0, err
+		}
+		return int64(m.(*wire.QueueDeclareOk).Messages), nil
+	}
+	ready, err := count(from.Name)
+	if err == nil {
+		_, err = count(to)
+	}
+	if err != nil {
+		return result, err
+	}
+	moved, err := conn.Move(ctx, from.Name, to, int(ready), until)
+	result = monitor.MovedMessages{Moved: int64(moved), Left: ready - int64(moved)}
+	if err == nil {
+		result.Left, err = count(from.Name)
+	}
+	return result, err
+}
