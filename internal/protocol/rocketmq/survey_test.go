@@ -29,9 +29,11 @@ func TestOperatorsSeeGroupsAndMoveThem(t *testing.T) {
 		len(g.Partitions) != 2 {
 		t.Fatalf("%+v, %v", g, err)
 	}
-	moved, err := all.Reset(t.Context(), &monitor.Reset{Protocol: "rocketmq", Name: "cg", Topic: "topic", To: "last",
-		Partitions: []int{0}})
-	if err != nil || !moved.Applied || len(moved.Partitions) != 1 || moved.Partitions[0].Skipped != 2 || moved.Partitions[0].To != 3 {
+	reset, err := all.PlanReset(t.Context(), &monitor.Reset{Protocol: "rocketmq", Name: "cg", Topic: "topic", To: "last",
+		Partitions: []int{0}}, func(string) error { return nil })
+	Equal(t, "error of the plan", err, nil)
+	err = reset.Apply(t.Context())
+	if moved := reset.Result; err != nil || !moved.Applied || len(moved.Partitions) != 1 || moved.Partitions[0].Skipped != 2 || moved.Partitions[0].To != 3 {
 		t.Errorf("%+v, %v", moved, err)
 	}
 	c := m.Next()
@@ -44,11 +46,13 @@ func TestOperatorsSeeGroupsAndMoveThem(t *testing.T) {
 	if c := r.Ask(wire.QueryConsumerOffset, Fields{"consumerGroup": "cg", "topic": "topic", "queueId": 0}, ""); c.Int("offset", -1) != 3 {
 		t.Errorf("it goes on at %s", c.Get("offset"))
 	}
-	if err := all.Delete(t.Context(), "rocketmq", "cg"); core.KindOf(err) != core.Conflict {
+	if _, err := all.PlanGroupDeletion(t.Context(), "rocketmq", "cg"); core.KindOf(err) != core.Conflict {
 		t.Errorf("a group with members: %v", err)
 	}
 	WantCode(t, m.Ask(wire.UnregisterClient, Fields{"clientID": "m", "consumerGroup": "cg"}, ""), wire.Success)
-	if err := all.Delete(t.Context(), "rocketmq", "cg"); err != nil {
+	deletion, err := all.PlanGroupDeletion(t.Context(), "rocketmq", "cg")
+	Equal(t, "error of the plan", err, nil)
+	if err := deletion.Apply(t.Context()); err != nil {
 		t.Error(err)
 	}
 	if _, err := all.Group(t.Context(), "rocketmq", "cg"); core.KindOf(err) != core.NotExist {

@@ -50,7 +50,7 @@ func TestQueuesWithUnreadMessagesAreNeededAndReportedIfRemoved(t *testing.T) {
 	r := s.Dial(t)
 	WantCode(t, r.Produce("orders", 2, "", "order"), wire.Success)
 	needed := func() int {
-		n, err := s.Admin.ReadQueuesNeeded(t.Context(), s.Node.View.Topic([]byte("orders")).Parts[0], 1)
+		_, n, err := s.Admin.UnreadBeyond(t.Context(), s.Node.View.Topic([]byte("orders")).Parts[0], 1)
 		Equal(t, "error", err, nil)
 		return n
 	}

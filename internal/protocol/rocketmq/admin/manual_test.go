@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"trine/internal/protocol/rocketmq/groupconfig"
 	"trine/internal/protocol/rocketmq/nameserver/route"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/tests/support/inventory"
@@ -29,11 +30,11 @@ func TestEverySettingIsImplementedOrDocumentedAsWithoutEffect(t *testing.T) {
 	}
 	effective, rest, _ := strings.Cut(string(page), "## Settings without effect")
 	ignored, constants, _ := strings.Cut(rest, "## Statistics with fixed values")
-	names := slices.Concat(topology.SettingNames(), slices.Collect(maps.Keys(topicAttributes)), slices.Collect(maps.Keys(groupAttributes)))
+	names := slices.Concat(topology.SettingNames(), slices.Collect(maps.Keys(topology.TopicAttributes)), slices.Collect(maps.Keys(groupconfig.Attributes)))
 	for _, line := range (route.Settings{}).Lines() {
 		names = append(names, strings.Split(line, "=")[0])
 	}
-	for _, of := range []reflect.Type{reflect.TypeFor[Group](), reflect.TypeFor[settings]()} {
+	for _, of := range []reflect.Type{reflect.TypeFor[groupconfig.Group](), reflect.TypeFor[settings]()} {
 		for i := range of.NumField() {
 			names = append(names, of.Field(i).Tag.Get("json"))
 		}

@@ -6,11 +6,11 @@ import (
 )
 
 type (
-	Member       = member
-	Lock         = lock
-	LockDocument = lockDocument
-	LockRequest  = lockRequest
-	QueueID      = queueID
+	MemberDocument = member
+	Lock           = lock
+	LockDocument   = lockDocument
+	LockRequest    = lockRequest
+	QueueID        = queueID
 )
 
 const (

@@ -28,7 +28,7 @@ func awaitMembers(t *testing.T, s *Server, want ...string) {
 
 // memberOn stores the member document that another node writes for a client.
 func memberOn(s *Server, node core.NodeID, client string) {
-	s.Change(core.Change{Key: membership.MemberKey("cg", client, node), Value: wire.Encode(&membership.Member{})})
+	s.Change(core.Change{Key: membership.MemberKey("cg", client, node), Value: wire.Encode(&membership.MemberDocument{})})
 }
 
 func tryLock(r *Client, client string) bool {

@@ -15,7 +15,7 @@ import (
 	. "trine/tests/support/rocketmqtest"
 )
 
-func memberDocument(s *Server, group, client string) (m *membership.Member) {
+func memberDocument(s *Server, group, client string) (m *membership.MemberDocument) {
 	d, _ := s.Broker.Cluster().Get(membership.MemberKey(group, client, 1))
 	_ = json.Unmarshal(d.Value, &m) // a missing document leaves nil
 	return m
@@ -39,17 +39,17 @@ func TestHeartbeatRegistersTheClientAndCreatesRetryTopics(t *testing.T) {
 		p := r.Pipe()
 		_, _ = p.Write(w.B)
 		r.Ask(wire.GetBrokerConfig, nil, "") // collects a notification for each group
-		Equal(t, "member", memberDocument(s, "cg", "a/b"), &membership.Member{Type: "T", Model: "M", From: "F",
-			Subscriptions: []Subscription{{Topic: "t", Expression: "x", Kind: "TAG", Version: 3, Tags: []string{"x"}}},
+		Equal(t, "member", memberDocument(s, "cg", "a/b"), &membership.MemberDocument{Type: "T", Model: "M", From: "F",
+			Subscriptions: []membership.Subscription{{Topic: "t", Expression: "x", Kind: "TAG", Version: 3, Tags: []string{"x"}}},
 			Addr:          "127.0.0.1:10911", Language: name, Version: 9})
-		Equal(t, "producers", s.Members.Producers(), map[string][]Producer{"pg": {{Client: "a/b", Language: name,
+		Equal(t, "producers", s.Members.Producers(), map[string][]membership.Producer{"pg": {{Client: "a/b", Language: name,
 			Addr: "127.0.0.1:10911", Version: 9, Stamp: int64(s.Broker.Now().Wall)}}})
 		var entry socket.Client
 		p.Served.Tell(&entry)
 		Equal(t, "connection", []any{entry.Software, p.Served.Language, len(s.Members.Sessions("a/b")), len(r.Pushed)}, []any{name, language, 1, 4})
 		Equal(t, "groups", []int{len(s.Members.Groups("")), len(s.Members.ClientIDs("cg")), len(s.Members.ClientIDs(long))}, []int{4, 1, 1})
 		p.Close()
-		Equal(t, "producers after the connection", s.Members.Producers(), map[string][]Producer{})
+		Equal(t, "producers after the connection", s.Members.Producers(), map[string][]membership.Producer{})
 	}
 	flags := map[string]int{}
 	for _, name := range s.Node.View.Topics() {
