@@ -29,7 +29,7 @@ func TestEveryCommandRefusesEmptyValues(t *testing.T) {
 		"consume": {"delimiter"}, "produce": {"key", "routing-key"}, "topic publish": {"key"},
 		"exchange bind": {"key"}, "exchange unbind": {"key"}, "exchange publish": {"key"},
 		"shovel create": {"src-exchange-key", "dest-exchange", "dest-exchange-key"},
-		"user grant":    {"configure", "write", "read"}, "vhost create": {"description"}, "vhost alter": {"description"},
+		"user grant":    {"configure", "write", "read"}, "vhost create": {"description"},
 	}
 	root := program()
 	serve, _, _ := root.Find([]string{"serve"})

@@ -11,8 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"trine/internal/admin/acls"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/service/auth"
+	"trine/internal/service/operation"
 )
 
 // ACL returns `trine acl`.
@@ -99,34 +101,52 @@ func (c *commands) deny() *cobra.Command {
 // ruleCommand completes a command that adds rules with the given effect.
 func (c *commands) ruleCommand(effect auth.Effect, cmd *cobra.Command) *cobra.Command {
 	s := &acls.Selector{Effect: effect}
-	var asJSON bool
+	ch := c.Changer(cmd, 0)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if s.Users = args; len(args) == 0 {
 			return fmt.Errorf("%[1]s requires a user; for example: %[1]s app --producer --topic orders", cmd.CommandPath())
 		}
-		return c.addRules(cmd.OutOrStdout(), s, asJSON)
+		return addRules(ch, s)
 	}
 	cmd.ValidArgsFunction = c.complete("users", 100)
 	ruleFlags(cmd, s)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "output as JSON")
 	return cmd
 }
 
-func (c *commands) addRules(w io.Writer, s *acls.Selector, asJSON bool) error {
+func addRules(ch *remote.Changer, s *acls.Selector) error {
 	var result acls.Created
-	if err := c.Call(http.MethodPost, "acls", nil, s, &result); err != nil {
+	ch.Output = &result
+	err := ch.Run(func(w io.Writer) {
+		summary := "Added " + countRules(result.Created)
+		if existed := len(result.Items) - result.Created; existed > 0 {
+			summary += fmt.Sprintf("; %d already existed", existed)
+		}
+		fmt.Fprintln(w, summary+".")
+		_ = printRules(w, result.Items) // the rules are stored, even if they cannot be printed
+	}, remote.Request{Method: http.MethodPost, Path: "acls", Body: s, Result: &result})
+	warn(slices.DeleteFunc(result.Warnings, func(text string) bool { return slices.Contains(ch.Plan.Warnings, text) }))
+	return err
+}
+
+// removeRules deletes the selected rules. If there are none, it returns missing, which may be nil.
+func (c *commands) removeRules(ch *remote.Changer, s *acls.Selector, missing error) error {
+	var deleted acls.Rules
+	r := remote.Request{Method: http.MethodDelete, Path: "acls", Query: s.Query(), Result: &deleted}
+	r.Plan = func(path string, p *operation.Plan) error {
+		err := c.Call(r.Method, path, r.Query, nil, p)
+		if err == nil && len(p.Changes) == 0 && missing != nil {
+			return remote.Missing(missing)
+		}
 		return err
 	}
-	warn(result.Warnings)
-	if asJSON {
-		return term.JSON(w, result)
-	}
-	summary := "Added " + countRules(result.Created)
-	if existed := len(result.Items) - result.Created; existed > 0 {
-		summary += fmt.Sprintf("; %d already existed", existed)
-	}
-	fmt.Fprintln(w, summary+".")
-	return printRules(w, result.Items)
+	return ch.Run(func(w io.Writer) {
+		if len(deleted.Items) == 0 {
+			fmt.Fprintln(w, "No access rules match; nothing was deleted.")
+			return
+		}
+		fmt.Fprintf(w, "Deleted %s.\n", countRules(len(deleted.Items)))
+		_ = printRules(w, deleted.Items) // the rules are gone, even if they cannot be printed
+	}, r)
 }
 
 func (c *commands) listRules() *cobra.Command {
@@ -154,53 +174,25 @@ func (c *commands) effectiveRules(s *acls.Selector) ([]auth.ACL, error) {
 	return found.Items, err
 }
 
-// idsPerRequest keeps the URL of a request that deletes rules short enough for proxies.
-const idsPerRequest = 100
-
 func (c *commands) deleteRules() *cobra.Command {
 	s := &acls.Selector{}
-	var yes bool
 	cmd := &cobra.Command{
 		Use:     "delete [USER...]",
 		Aliases: []string{"rm", "remove"},
 		Short:   "Delete access rules",
 		Long: "Delete the access rules that match all the given filters. Users and names must be written exactly as\n" +
 			"trine acl list shows them: --topic orders does not delete a rule for 'orders*'.",
-		Example: "  trine acl delete app --producer --topic orders\n  trine acl delete app --effect deny\n  trine acl delete app",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if s.Users = args; s.RequireSubject() != nil {
-				return errors.New("specify the user or the resource whose rules to delete; for example: trine acl delete app --topic orders")
-			}
-			var found acls.Rules
-			if err := c.Call(http.MethodGet, "acls", s.Query(), nil, &found); err != nil {
-				return err
-			}
-			if len(found.Items) == 0 {
-				fmt.Fprintln(cmd.OutOrStdout(), "No access rules match; nothing was deleted.")
-				return nil
-			}
-			if err := printRules(cmd.OutOrStdout(), found.Items); err != nil {
-				return err
-			}
-			if err := term.Confirm(yes, "This will delete "+countRules(len(found.Items))+"."); err != nil {
-				return err
-			}
-			for chunk := range slices.Chunk(found.Items, idsPerRequest) {
-				confirmed := &acls.Selector{}
-				for i := range chunk {
-					confirmed.IDs = append(confirmed.IDs, chunk[i].ID)
-				}
-				if err := c.Call(http.MethodDelete, "acls", confirmed.Query(), nil, nil); err != nil {
-					return err
-				}
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Deleted %s.\n", countRules(len(found.Items)))
-			return nil
-		},
+		Example:           "  trine acl delete app --producer --topic orders\n  trine acl delete app --effect deny\n  trine acl delete app",
 		ValidArgsFunction: c.complete("users", 100),
 	}
 	filterFlags(cmd, s)
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if s.Users = args; s.RequireSubject() != nil {
+			return errors.New("specify the user or the resource whose rules to delete; for example: trine acl delete app --topic orders")
+		}
+		return c.removeRules(ch, s, nil)
+	}
 	return cmd
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,16 +19,7 @@ import (
 
 const blockedUsersPath = "blocked-users"
 
-// oneBlockName refuses an empty name, for which the node would report an unknown route.
-func oneBlockName(cmd *cobra.Command, args []string) error {
-	if len(args) == 1 && args[0] == "" {
-		return fmt.Errorf("a name is required; for example: %s ann", cmd.CommandPath())
-	}
-	return one("ann")(cmd, args)
-}
-
 func (c *commands) block() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{
 		Use:   "block NAME",
 		Short: "Disconnect a user everywhere and refuse new logins",
@@ -36,23 +29,27 @@ func (c *commands) block() *cobra.Command {
 			"NAME applies to all users with that name. To select one, add the prefix internal:, ldap:, http: or oauth:.\n" +
 			"Case is ignored, except for local users. trine user list shows the blocked names.",
 		Example:           "  trine user block ann\n  trine user block ldap:ann --yes",
-		Args:              oneBlockName,
+		Args:              one("ann"),
 		ValidArgsFunction: c.complete("users", 1),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
-	return term.Show(cmd, func(args []string) (result admin.BlockResult, err error) {
-		err = term.Confirm(yes, fmt.Sprintf("This will disconnect user %q from all nodes, and refuse its logins.", args[0]))
-		if err == nil {
-			err = c.Call(http.MethodPut, blockedUsersPath+"/"+remote.Segment(args[0]), nil, nil, &result)
-		}
+	ch := c.Changer(cmd, remote.Destroys)
+	ch.AlwaysAsks = true
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		var result admin.BlockResult
+		ch.Output = &result
+		err := ch.Run(func(w io.Writer) { printBlockResult(w, &result) },
+			remote.Request{Method: http.MethodPut, Path: blockedUsersPath + "/" + remote.Segment(args[0]), Result: &result})
 		for _, warning := range result.Warnings {
-			term.Warn("the block may miss the intended user: %s", warning)
+			if !slices.ContainsFunc(ch.Plan.Warnings, func(printed string) bool { return strings.Contains(printed, warning) }) {
+				term.Warn("the block may miss the intended user: %s", warning)
+			}
 		}
-		return result, err
-	}, printBlockResult)
+		return err
+	}
+	return cmd
 }
 
-func printBlockResult(w io.Writer, r admin.BlockResult) error {
+func printBlockResult(w io.Writer, r *admin.BlockResult) {
 	closed := "its connections"
 	if r.Connections != nil {
 		closed = english.Count(*r.Connections, "connection")
@@ -66,38 +63,38 @@ func printBlockResult(w io.Writer, r admin.BlockResult) error {
 		for _, job := range r.Jobs {
 			t.Row(job.Kind, job.VHost, job.Name, job.Reason)
 		}
-		if err := t.End(""); err != nil {
-			return err
-		}
+		_ = t.End("") // the block is in effect, even if it cannot be printed
 	}
 	fmt.Fprintln(w, "\nNext steps:")
 	for _, step := range r.Next {
 		fmt.Fprintln(w, "  "+step)
 	}
-	return nil
 }
 
 func (c *commands) unblock() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:     "unblock NAME",
 		Short:   "Allow a blocked user to log in again",
 		Long:    "Remove a block. Specify the name exactly as trine user list shows it. The user's console sessions stay ended.",
 		Example: "  trine user unblock ann",
-		Args:    oneBlockName,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.Call(http.MethodDelete, blockedUsersPath+"/"+remote.Segment(args[0]), nil, nil, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Unblocked user %q.\n", args[0])
-			others, err := c.blockedUsers()
-			for _, b := range others {
-				if auth.NamesOverlap(b.Name, args[0]) {
-					term.Warn("the name %q is still blocked", b.Name)
-				}
-			}
-			return err
-		},
+		Args:    one("ann"),
 	}
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		err := ch.Run(remote.Say("Unblocked user %q.", args[0]),
+			remote.Request{Method: http.MethodDelete, Path: blockedUsersPath + "/" + remote.Segment(args[0])})
+		if err != nil {
+			return err
+		}
+		others, err := c.blockedUsers()
+		for _, b := range others {
+			if b.Name != args[0] && auth.NamesOverlap(b.Name, args[0]) {
+				term.Warn("the name %q is still blocked", b.Name)
+			}
+		}
+		return err
+	}
+	return cmd
 }
 
 // blockedUsers returns the blocked names.
@@ -109,21 +106,22 @@ func (c *commands) blockedUsers() ([]auth.BlockedUser, error) {
 	return list.Items, nil
 }
 
-// warnIfBlocked warns about the blocks that apply to a local user.
+// blocksOf returns the blocks that apply to a local user.
+func blocksOf(all []auth.BlockedUser, user string) []auth.BlockedUser {
+	return slices.DeleteFunc(slices.Clone(all), func(b auth.BlockedUser) bool { return !auth.NameMatches(b.Name, auth.Internal, user) })
+}
+
 func (c *commands) warnIfBlocked(user string) {
-	all, _ := c.blockedUsers() // the user exists, so the command must not fail
-	for _, b := range all {
-		if auth.NameMatches(b.Name, auth.Internal, user) {
-			term.Warn("user %q is blocked and cannot log in; to allow it: %s", user, auth.SuggestCommand("user unblock", b.Name))
-		}
+	all, _ := c.blockedUsers() // only for the warning
+	for _, b := range blocksOf(all, user) {
+		term.Warn("user %q is blocked and cannot log in; to allow it: %s", user, auth.SuggestCommand("user unblock", b.Name))
 	}
 }
 
 // printBlockedUsers adds the blocked names to the list of users, if there are any.
-func (c *commands) printBlockedUsers(w io.Writer) error {
-	all, err := c.blockedUsers()
+func printBlockedUsers(w io.Writer, all []auth.BlockedUser) error {
 	if len(all) == 0 {
-		return err
+		return nil
 	}
 	fmt.Fprintln(w)
 	t := term.NewTable(w, "BLOCKED", "SINCE", "BY")

@@ -16,12 +16,11 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/service/auth"
+	"trine/internal/service/operation"
 	"trine/internal/util/pcre"
 )
 
-func (c *commands) setPermission(user, vhost string, p permission) error {
-	return c.Call(http.MethodPut, remote.Rabbit("permissions", vhost, user), nil, p, nil)
-}
+var fullPermission = permission{Configure: ".*", Write: ".*", Read: ".*"}
 
 func (c *commands) permissions() *cobra.Command {
 	cmd := &cobra.Command{
@@ -93,39 +92,7 @@ func (c *commands) grant() *cobra.Command {
 			"  trine user grant reports --vhost shop --read '^orders'\n" +
 			"  trine user grant reports --vhost shop --add --read '^invoices$'\n" +
 			"  trine user grant shop --topic 'orders*' --group billing",
-		Args: one("shop --vhost / --read '^orders'"),
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if _, err := c.there(args[0]); err != nil {
-				return err
-			}
-			changed := cmd.Flags().Changed
-			if selectsRules(cmd) {
-				if err := selectUser(cmd, rules, args[0]); err != nil {
-					return err
-				}
-				if !rules.Producer && !rules.Consumer {
-					rules.Producer, rules.Consumer = true, true
-				}
-				return c.addRules(cmd.OutOrStdout(), rules, false)
-			}
-			if !slices.ContainsFunc([]string{"configure", "write", "read"}, changed) {
-				p = permission{Configure: ".*", Write: ".*", Read: ".*"}
-			}
-			if err := p.check(); err != nil {
-				return err
-			}
-			if add {
-				p, err = c.addPermission(args[0], p, changed)
-			} else {
-				err = c.setPermission(args[0], c.vhost, p)
-			}
-			if err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Set permissions for user %q in virtual host %q: configure %s, write %s, read %s\n",
-				args[0], c.vhost, term.Text(p.Configure), term.Text(p.Write), term.Text(p.Read))
-			return nil
-		},
+		Args:              one("shop --vhost / --read '^orders'"),
 		ValidArgsFunction: c.complete("users", 1),
 	}
 	c.hostFlag(cmd)
@@ -135,6 +102,22 @@ func (c *commands) grant() *cobra.Command {
 	term.AllowEmpty(cmd.Flags(), "configure", "write", "read")
 	cmd.Flags().BoolVar(&add, "add", false, "extend the existing permissions instead of replacing them")
 	resourceFlags(cmd, rules, patternHelp)
+	ch := c.Changer(cmd, 0)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if _, err := c.there(args[0]); err != nil {
+			return err
+		}
+		if !selectsRules(cmd) {
+			return c.grantPermission(ch, args[0], p, add, cmd.Flags().Changed)
+		}
+		if err := selectUser(cmd, rules, args[0]); err != nil {
+			return err
+		}
+		if !rules.Producer && !rules.Consumer {
+			rules.Producer, rules.Consumer = true, true
+		}
+		return addRules(ch, rules)
+	}
 	return cmd
 }
 
@@ -169,18 +152,38 @@ func (p *permission) check() error {
 	return nil
 }
 
-// addPermission stores the result of extendPermission. It starts again if the permission changes in the meantime.
-func (c *commands) addPermission(user string, more permission, given func(flag string) bool) (p permission, err error) {
-	const attempts = 50
-	for range attempts {
-		if p, err = c.extendPermission(user, more, given); err == nil {
-			err = c.setPermission(user, c.vhost, p)
-		}
-		if remote.Status(err) != http.StatusPreconditionFailed {
-			break
-		}
+// grantPermission sets or extends a permission. An extension starts again if the permission changes in the meantime.
+func (c *commands) grantPermission(ch *remote.Changer, user string, wanted permission, add bool, given func(flag string) bool) error {
+	implicit := !slices.ContainsFunc([]string{"configure", "write", "read"}, given)
+	if implicit {
+		wanted = fullPermission
 	}
-	return p, err
+	if err := wanted.check(); err != nil {
+		return err
+	}
+	const attempts = 50
+	for attempt := 1; ; attempt++ {
+		p, err := wanted, error(nil)
+		if add {
+			p, err = c.extendPermission(user, wanted, given)
+		}
+		if err == nil {
+			err = ch.Run(remote.Say("Set permissions for user %q in virtual host %q: configure %s, write %s, read %s",
+				user, c.vhost, term.Text(p.Configure), term.Text(p.Write), term.Text(p.Read)),
+				remote.Request{Method: http.MethodPut, Path: remote.Rabbit("permissions", c.vhost, user), Body: p})
+		}
+		if remote.Status(err) == http.StatusPreconditionFailed && attempt < attempts {
+			continue
+		}
+		if changes := ch.Plan.Changes; err == nil && implicit && !ch.DryRun && len(changes) > 0 && changes[0].Action == operation.Update {
+			var previous []string
+			for _, f := range changes[0].Fields {
+				previous = append(previous, f.Name+" "+term.Text(cmp.Or(f.From, matchNothing)))
+			}
+			term.Warn("user %q had restricted permissions (%s), and now has all", user, strings.Join(previous, ", "))
+		}
+		return err
+	}
 }
 
 // extendPermission returns a user's permission in the virtual host, extended by the expressions whose flags are given.
@@ -219,45 +222,41 @@ func (c *commands) revoke() *cobra.Command {
 		Long: "Delete a user's AMQP permissions in a virtual host.\n\n" +
 			"With --topic, --group or --transactional-id, delete the user's allow rules for these names instead. Write the\n" +
 			"names exactly as they were granted. --producer and --consumer revoke only that kind of access.",
-		Example: "  trine user revoke shop --vhost test\n  trine user revoke shop --topic 'orders*' --group billing",
-		Args:    one("shop --vhost test"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if selectsRules(cmd) {
-				return c.revokeRules(cmd, rules, args[0])
-			}
-			err := c.Call(http.MethodDelete, remote.Rabbit("permissions", c.vhost, args[0]), nil, nil, nil)
-			if remote.NotFound(err) {
-				return fmt.Errorf("user %q has no permissions in virtual host %q", args[0], c.vhost)
-			}
-			if err == nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "Revoked permissions for user %q in virtual host %q.\n", args[0], c.vhost)
-			}
-			return err
-		},
+		Example:           "  trine user revoke shop --vhost test\n  trine user revoke shop --topic 'orders*' --group billing",
+		Args:              one("shop --vhost test"),
 		ValidArgsFunction: c.complete("users", 1),
 	}
 	c.hostFlag(cmd)
 	resourceFlags(cmd, rules, patternHelp)
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if selectsRules(cmd) {
+			return c.revokeRules(cmd, ch, rules, args[0])
+		}
+		err := ch.Run(remote.Say("Revoked permissions for user %q in virtual host %q.", args[0], c.vhost),
+			remote.Request{Method: http.MethodDelete, Path: remote.Rabbit("permissions", c.vhost, args[0])})
+		if remote.NotFound(err) {
+			err = fmt.Errorf("user %q has no permissions in virtual host %q", args[0], c.vhost)
+		}
+		rules.Users = []string{"User:" + args[0]}
+		if remaining, _ := c.effectiveRules(rules); len(remaining) > 0 { // only for the warning
+			term.Warn("user %q still has access to Kafka and RocketMQ through %s; see trine user permissions", args[0], countRules(len(remaining)))
+		}
+		return err
+	}
 	return cmd
 }
 
 // revokeRules deletes the selected rules of a user, and warns if other rules allow the same access.
-func (c *commands) revokeRules(cmd *cobra.Command, rules *acls.Selector, user string) error {
+func (c *commands) revokeRules(cmd *cobra.Command, ch *remote.Changer, rules *acls.Selector, user string) error {
 	if err := selectUser(cmd, rules, user); err != nil {
 		return err
 	}
 	if len(rules.Topics)+len(rules.Groups)+len(rules.TransactionalIDs) == 0 {
 		return errors.New("--producer and --consumer require --topic, --group or --transactional-id")
 	}
-	var deleted acls.Rules
-	if err := c.Call(http.MethodDelete, "acls", rules.Query(), nil, &deleted); err != nil {
-		return err
-	}
-	if len(deleted.Items) == 0 {
-		return fmt.Errorf("user %q has no allow rule for exactly these names; list the rules with trine user permissions", user)
-	}
-	fmt.Fprintf(cmd.OutOrStdout(), "Deleted %s.\n", countRules(len(deleted.Items)))
-	if err := printRules(cmd.OutOrStdout(), deleted.Items); err != nil {
+	missing := fmt.Errorf("user %q has no allow rule for exactly these names; list the rules with trine user permissions", user)
+	if err := c.removeRules(ch, rules, missing); err != nil || ch.DryRun {
 		return err
 	}
 	remaining, err := c.effectiveRules(rules)

@@ -67,11 +67,7 @@ func (c *policies) list() *cobra.Command {
 	return term.Show(cmd, fetch, func(w io.Writer, all []policy) error {
 		t := term.NewTable(w, "NAME", "PATTERN", "APPLIES TO", "PRIORITY", "DEFINITION")
 		for _, p := range all {
-			var says []string
-			for _, key := range slices.Sorted(maps.Keys(p.Definition)) {
-				says = append(says, key+"="+term.Value(p.Definition[key]))
-			}
-			t.Row(p.Name, p.Pattern, p.ApplyTo, p.Priority, strings.Join(says, " "))
+			t.Row(p.Name, p.Pattern, p.ApplyTo, p.Priority, term.Pairs(p.Definition))
 		}
 		return t.End("No policies.")
 	})
@@ -84,77 +80,64 @@ func (c *policies) set() *cobra.Command {
 		Use:     "set NAME",
 		Aliases: []string{"create", "declare"},
 		Short:   "Create or replace a policy",
+		Long:    "Create or replace a policy. As trine policy create, the command does not replace one.",
 		Example: "  trine policy set limits --pattern '^jobs' --definition max-length=10000 --definition overflow=reject-publish\n" +
 			"  trine policy set ttl --pattern '.*' --definition '{\"message-ttl\": 60000}' --apply-to queues",
 		Args: one("ttl --pattern '^jobs' --definition message-ttl=60000"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			var err error
-			if p.Definition, err = definition(says); err != nil {
-				return err
-			}
-			if err := c.Call(http.MethodPut, c.path(args[0]), nil, p, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Set policy %q.\n", args[0])
-			return nil
-		},
 	}
 	cmd.Flags().StringVar(&p.Pattern, "pattern", "", "regular expression that selects queues and exchanges by name")
-	cmd.Flags().StringArrayVarP(&says, "definition", "d", nil, "policy setting as NAME=VALUE or a JSON object (repeatable)")
+	cmd.Flags().StringArrayVarP(&says, "definition", "d", nil, "policy setting as NAME=VALUE, such as message-ttl=2h, or a JSON object (repeatable)")
 	cmd.Flags().StringVar(&p.ApplyTo, "apply-to", "all", "objects to apply the policy to: queues, classic_queues, quorum_queues, streams, exchanges or all")
 	cmd.Flags().IntVar(&p.Priority, "priority", 0, "policy priority; the matching policy with the highest priority applies")
 	_ = cmd.MarkFlagRequired("pattern")    // they are there
 	_ = cmd.MarkFlagRequired("definition") // likewise
+	ch := c.Changer(cmd, remote.Creates|remote.Destroys)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var err error
+		if p.Definition, err = definition(says); err != nil {
+			return err
+		}
+		return ch.Run(remote.Say("Set policy %q.", args[0]), remote.Request{Method: http.MethodPut, Path: c.path(args[0]), Body: p,
+			Query:   remote.CreateOnly(ch.Lenient() || cmd.CalledAs() == "create"),
+			Explain: remote.Advise("policy %q already exists; to replace it, use trine policy set", args[0])})
+	}
 	return cmd
 }
 
-// definition reads what a policy says: a JSON object, or NAME=VALUE each.
-func definition(says []string) (map[string]any, error) {
+// definition parses the values of --definition, each of which is a JSON object or NAME=VALUE.
+func definition(given []string) (map[string]any, error) {
+	isObject := func(one string) bool { return strings.HasPrefix(strings.TrimSpace(one), "{") }
 	all := map[string]any{}
-	for _, one := range says {
-		if strings.HasPrefix(strings.TrimSpace(one), "{") {
-			var more map[string]any
-			d := json.NewDecoder(strings.NewReader(one))
-			d.UseNumber()
-			if err := d.Decode(&more); err != nil {
-				return nil, fmt.Errorf("invalid JSON object in --definition: %w", err)
-			}
-			maps.Copy(all, more)
+	for _, one := range given {
+		if !isObject(one) {
 			continue
 		}
-		name, value, ok := strings.Cut(one, "=")
+		more, ok := remote.Value(one).(map[string]any)
 		if !ok {
-			return nil, fmt.Errorf("invalid --definition %q (expected NAME=VALUE)", one)
+			return nil, fmt.Errorf("invalid JSON object in --definition: %w", json.Unmarshal([]byte(one), new(any)))
 		}
-		all[strings.TrimSpace(name)] = remote.Value(value)
+		maps.Copy(all, more)
 	}
-	if len(all) == 0 {
-		return nil, errors.New("--definition must contain at least one setting")
+	pairs, err := remote.Arguments("definition", slices.DeleteFunc(slices.Clone(given), isObject))
+	if maps.Copy(all, pairs); err == nil && len(all) == 0 {
+		err = errors.New("--definition must contain at least one setting")
 	}
-	return all, nil
+	return all, err
 }
 
 func (c *policies) delete() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{
-		Use:     "delete NAME",
-		Aliases: []string{"clear", "rm"},
-		Short:   "Delete a policy",
-		Example: "  trine policy delete ttl",
-		Args:    one("ttl"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := term.Confirm(yes, fmt.Sprintf("This will delete policy %q and remove its settings from queues and exchanges.",
-				args[0])); err != nil {
-				return err
-			}
-			if err := c.Call(http.MethodDelete, c.path(args[0]), nil, nil, nil); err != nil {
-				return c.missing(err, "policy", args[0], c.path())
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Deleted policy %q.\n", args[0])
-			return nil
-		},
+		Use:               "delete NAME",
+		Aliases:           []string{"clear", "rm"},
+		Short:             "Delete a policy",
+		Example:           "  trine policy delete ttl",
+		Args:              one("ttl"),
 		ValidArgsFunction: c.Complete(1, func() string { return c.path() }),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return ch.Run(remote.Say("Deleted policy %q.", args[0]),
+			remote.Request{Method: http.MethodDelete, Path: c.path(args[0]), Explain: c.explainMissing("policy", args[0], c.path())})
+	}
 	return cmd
 }

@@ -13,6 +13,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/service/auth"
 )
 
 // commands ask about who may do what.
@@ -32,12 +33,14 @@ func (c *commands) complete(list string, most int) cobra.CompletionFunc {
 	return c.Complete(most, func() string { return remote.Rabbit(list) })
 }
 
-// missing says of something that is not there what is like it.
-func (c *commands) missing(err error, kind, name, list string) error {
-	if !remote.NotFound(err) {
-		return err
+// explainMissing returns a function that suggests a similar name from a list if an object was not found.
+func (c *commands) explainMissing(kind, name, list string) func(error) error {
+	return func(err error) error {
+		if !remote.NotFound(err) {
+			return err
+		}
+		return term.MissingName(fmt.Sprintf("%s %q", kind, name), name, c.Names(list, ""))
 	}
-	return term.MissingName(fmt.Sprintf("%s %q", kind, name), name, c.Names(list, ""))
 }
 
 // User returns `trine user`.
@@ -61,6 +64,9 @@ func User() *cobra.Command {
 type user struct {
 	Name string   `json:"name"`
 	Tags []string `json:"tags"`
+
+	VHosts []string           `json:"vhosts"`
+	Blocks []auth.BlockedUser `json:"blocks,omitempty"` // those that apply to the user
 }
 
 // permission is what a user may do in a virtual host.
@@ -82,24 +88,35 @@ func (c *commands) listUsers() *cobra.Command {
 		Example: "  trine user list",
 		Args:    cobra.NoArgs,
 	}
-	fetch := func([]string) ([]user, error) { return remote.List[user](&c.Client, remote.Rabbit("users")) }
-	return term.Show(cmd, fetch, func(w io.Writer, all []user) error {
-		var may []permission
-		if err := c.Call(http.MethodGet, remote.Rabbit("permissions"), nil, nil, &may); err != nil {
-			return err
+	var blocks []auth.BlockedUser
+	fetch := func([]string) (all []user, err error) {
+		all, err = remote.List[user](&c.Client, remote.Rabbit("users"))
+		if err != nil {
+			return nil, err
+		}
+		permissions, err := remote.List[permission](&c.Client, remote.Rabbit("permissions"))
+		if err != nil {
+			return nil, err
 		}
 		hosts := map[string][]string{}
-		for _, p := range may {
+		for _, p := range permissions {
 			hosts[p.User] = append(hosts[p.User], p.VHost)
 		}
+		blocks, err = c.blockedUsers()
+		for i, u := range all {
+			all[i].VHosts, all[i].Blocks = append([]string{}, hosts[u.Name]...), blocksOf(blocks, u.Name)
+		}
+		return all, err
+	}
+	return term.Show(cmd, fetch, func(w io.Writer, all []user) error {
 		t := term.NewTable(w, "USER", "TAGS", "VIRTUAL HOSTS")
 		for _, u := range all {
-			t.Row(u.Name, strings.Join(u.Tags, ", "), strings.Join(hosts[u.Name], ", "))
+			t.Row(u.Name, strings.Join(u.Tags, ", "), strings.Join(u.VHosts, ", "))
 		}
 		if err := t.End("No users."); err != nil {
 			return err
 		}
-		return c.printBlockedUsers(w)
+		return printBlockedUsers(w, blocks)
 	})
 }
 
@@ -148,34 +165,6 @@ func (c *commands) createUser() *cobra.Command {
 			"to give it access to Kafka and RocketMQ topics.",
 		Example: "  trine user create shop --grant /\n  trine user create ops --tags administrator --password-file ops.txt",
 		Args:    one("shop"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			path := remote.Rabbit("users", args[0])
-			if err := c.Call(http.MethodGet, path, nil, nil, nil); err == nil {
-				return fmt.Errorf("user %q already exists; use trine user set-password to change the password", args[0])
-			} else if !remote.NotFound(err) {
-				return err
-			}
-			body := map[string]string{"tags": strings.Join(tags, ",")}
-			if noPassword {
-				body["password_hash"] = ""
-			} else if word, err := p.read(); err == nil {
-				body["password"] = word
-			} else {
-				return err
-			}
-			if err := c.Call(http.MethodPut, path, url.Values{"only": {"create"}}, body, nil); err != nil {
-				return err
-			}
-			warnAboutTags(tags)
-			c.warnIfBlocked(args[0])
-			if grant != "" {
-				if err := c.setPermission(args[0], grant, permission{Configure: ".*", Write: ".*", Read: ".*"}); err != nil {
-					return fmt.Errorf("created user %q, but failed to grant permissions: %w", args[0], err)
-				}
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Created user %q.\n", args[0])
-			return nil
-		},
 	}
 	p.flags(cmd)
 	cmd.Flags().BoolVar(&noPassword, "no-password", false, "create a user who logs in only with a certificate or through an LDAP or HTTP backend")
@@ -183,96 +172,114 @@ func (c *commands) createUser() *cobra.Command {
 	cmd.Flags().StringSliceVar(&tags, "tags", nil, tagsHelp)
 	cmd.Flags().StringVar(&grant, "grant", "", "virtual host in which to grant full AMQP permissions")
 	_ = cmd.RegisterFlagCompletionFunc("grant", c.complete("vhosts", 100)) // it is there
+	ch := c.Changer(cmd, remote.Creates)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		body, full := map[string]any{"tags": strings.Join(tags, ","), "password_hash": ""}, fullPermission
+		if !noPassword {
+			word, err := p.read()
+			if err != nil {
+				return err
+			}
+			delete(body, "password_hash")
+			body["password"] = word
+		}
+		if full.VHost = grant; grant != "" {
+			body["permissions"] = []permission{full}
+		}
+		warnAboutTags(tags)
+		c.warnIfBlocked(args[0])
+		path := remote.Rabbit("users", args[0])
+		return ch.Run(remote.Say("Created user %q.", args[0]), remote.Request{Method: http.MethodPut, Path: path, Query: remote.CreateOnly(true),
+			Body: body, Explain: remote.Advise("user %q already exists; use trine user set-password to change the password", args[0]),
+			Send: func(q url.Values) error {
+				err := c.Call(http.MethodPut, path, q, body, nil)
+				if err == nil && grant != "" && ch.Unplanned { // such a node ignores the field permissions
+					err = c.Call(http.MethodPut, remote.Rabbit("permissions", grant, args[0]), nil, fullPermission, nil)
+				}
+				return err
+			}})
+	}
 	return cmd
 }
 
 func (c *commands) deleteUser() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{
-		Use:     "delete NAME",
-		Aliases: []string{"rm"},
-		Short:   "Delete a user",
-		Example: "  trine user delete shop",
-		Args:    one("shop"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := term.Confirm(yes, fmt.Sprintf("This will delete user %q, its permissions and its access rules. Its clients will lose access.",
-				args[0])); err != nil {
-				return err
-			}
-			if err := c.Call(http.MethodDelete, remote.Rabbit("users", args[0]), nil, nil, nil); err != nil {
-				return c.missing(err, "user", args[0], remote.Rabbit("users"))
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Deleted user %q.\n", args[0])
-			return nil
-		},
+		Use:               "delete NAME",
+		Aliases:           []string{"rm"},
+		Short:             "Delete a user",
+		Example:           "  trine user delete shop",
+		Args:              one("shop"),
 		ValidArgsFunction: c.complete("users", 1),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return ch.Run(remote.Say("Deleted user %q.", args[0]), c.userRequest(http.MethodDelete, args[0], nil, nil))
+	}
 	return cmd
+}
+
+func (c *commands) userRequest(method, name string, q url.Values, body any) remote.Request {
+	return remote.Request{Method: method, Path: remote.Rabbit("users", name), Query: q, Body: body,
+		Explain: c.explainMissing("user", name, remote.Rabbit("users"))}
 }
 
 // there returns what is known of a user.
 func (c *commands) there(name string) (u user, err error) {
 	err = c.Call(http.MethodGet, remote.Rabbit("users", name), nil, nil, &u)
-	return u, c.missing(err, "user", name, remote.Rabbit("users"))
+	return u, c.explainMissing("user", name, remote.Rabbit("users"))(err)
 }
 
 func (c *commands) setPassword() *cobra.Command {
 	var p password
 	cmd := &cobra.Command{
-		Use:     "set-password NAME",
-		Aliases: []string{"change-password"},
-		Short:   "Change a user's password",
-		Example: "  trine user set-password shop",
-		Args:    one("shop"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			u, err := c.there(args[0])
-			if err != nil {
-				return err
-			}
-			word, err := p.read()
-			if err != nil {
-				return err
-			}
-			body := map[string]string{"password": word, "tags": strings.Join(u.Tags, ",")}
-			if err := c.Call(http.MethodPut, remote.Rabbit("users", args[0]), url.Values{"only": {"password"}}, body, nil); err != nil {
-				return c.missing(err, "user", args[0], remote.Rabbit("users"))
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Changed the password of user %q.\n", args[0])
-			return nil
-		},
+		Use:               "set-password NAME",
+		Aliases:           []string{"change-password"},
+		Short:             "Change a user's password",
+		Example:           "  trine user set-password shop",
+		Args:              one("shop"),
 		ValidArgsFunction: c.complete("users", 1),
 	}
 	p.flags(cmd)
+	ch := c.Changer(cmd, 0)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		u, err := c.there(args[0])
+		if err != nil {
+			return err
+		}
+		word, err := p.read()
+		if err != nil {
+			return err
+		}
+		body := map[string]string{"password": word, "tags": strings.Join(u.Tags, ",")}
+		return ch.Run(remote.Say("Changed the password of user %q.", args[0]),
+			c.userRequest(http.MethodPut, args[0], url.Values{"only": {"password"}}, body))
+	}
 	return cmd
 }
 
 func (c *commands) setTags() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "set-tags NAME [TAG...]",
 		Short: "Set a user's tags",
 		Long: "Replace a user's tags. The tags administrator, monitoring, policymaker and management grant access to\n" +
 			"the HTTP API and the console. Specify no tags to remove them all.",
-		Example: "  trine user set-tags ops administrator\n  trine user set-tags shop",
-		Args:    cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			path := remote.Rabbit("users", args[0])
-			var u map[string]any // includes the hash, which keeps the password unchanged
-			if err := c.Call(http.MethodGet, path, nil, nil, &u); err != nil {
-				return c.missing(err, "user", args[0], remote.Rabbit("users"))
-			}
-			delete(u, "name")
-			u["tags"] = strings.Join(args[1:], ",")
-			if err := c.Call(http.MethodPut, path, url.Values{"only": {"tags"}, "keep_password": {"true"}}, u, nil); err != nil {
-				return c.missing(err, "user", args[0], remote.Rabbit("users"))
-			}
-			warnAboutTags(args[1:])
-			fmt.Fprintf(cmd.OutOrStdout(), "Set tags for user %q: %s\n", args[0],
-				cmp.Or(term.List(args[1:]), "none"))
-			return nil
-		},
+		Example:           "  trine user set-tags ops administrator\n  trine user set-tags shop",
+		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: c.complete("users", 1),
 	}
+	ch := c.Changer(cmd, 0)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		var u map[string]any // includes the hash, which keeps the password unchanged
+		r := c.userRequest(http.MethodPut, args[0], url.Values{"only": {"tags"}, "keep_password": {"true"}}, &u)
+		if err := c.Call(http.MethodGet, r.Path, nil, nil, &u); err != nil {
+			return r.Explain(err)
+		}
+		delete(u, "name")
+		u["tags"] = strings.Join(args[1:], ",")
+		warnAboutTags(args[1:])
+		return ch.Run(remote.Say("Set tags for user %q: %s", args[0], cmp.Or(term.List(args[1:]), "none")), r)
+	}
+	return cmd
 }
 
 func (c *commands) authenticate() *cobra.Command {

@@ -2,6 +2,7 @@ package access
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 
 	"github.com/spf13/cobra"
@@ -54,68 +55,47 @@ func (c *commands) createHost() *cobra.Command {
 		Use:     "create NAME",
 		Aliases: []string{"add"},
 		Short:   "Create a virtual host",
-		Long:    "Create a virtual host. To give a user access to it, run `trine user grant USER --vhost NAME`.",
+		Long: "Create a virtual host. If it exists, change only the settings that you specify.\n" +
+			"To give a user access to it, run `trine user grant USER --vhost NAME`.",
 		Example: "  trine vhost create shop --queue-type quorum",
 		Args:    one("shop"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			body := map[string]string{}
-			if kind != "" {
-				body["default_queue_type"] = kind
-			}
-			if description != "" {
-				body["description"] = description
-			}
-			status, err := c.CallStatus(http.MethodPut, remote.Rabbit("vhosts", args[0]), nil, body, nil)
-			switch {
-			case err != nil:
-				return err
-			case status == http.StatusCreated:
-				fmt.Fprintf(cmd.OutOrStdout(), "Created virtual host %q.\n", args[0])
-			case len(body) > 0:
-				fmt.Fprintf(cmd.OutOrStdout(), "Updated existing virtual host %q.\n", args[0])
-			default:
-				fmt.Fprintf(cmd.OutOrStdout(), "Virtual host %q already exists.\n", args[0])
-			}
-			return nil
-		},
 	}
 	cmd.Flags().StringVar(&kind, "queue-type", "", "default queue type: classic, quorum or stream")
 	cmd.Flags().StringVar(&description, "description", "", "description of the virtual host")
 	term.AllowEmpty(cmd.Flags(), "description")
+	ch := c.Changer(cmd, remote.Creates)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		body := map[string]*string{"default_queue_type": term.IfSet(cmd, "queue-type", kind),
+			"description": term.IfSet(cmd, "description", description)}
+		maps.DeleteFunc(body, func(_ string, value *string) bool { return value == nil })
+		r := remote.Request{Method: http.MethodPut, Path: remote.Rabbit("vhosts", args[0]), Query: remote.CreateOnly(true), Body: body}
+		err := ch.Run(remote.Say("Created virtual host %q.", args[0]), r)
+		switch {
+		case !remote.Exists(err):
+			return err
+		case len(body) == 0 && !ch.JSON:
+			fmt.Fprintf(cmd.OutOrStdout(), "Virtual host %q already exists.\n", args[0])
+			return nil
+		}
+		r.Query.Set("mode", "alter")
+		return ch.Run(remote.Say("Updated existing virtual host %q.", args[0]), r)
+	}
 	return cmd
 }
 
 func (c *commands) deleteHost() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{
-		Use:     "delete NAME",
-		Aliases: []string{"rm"},
-		Short:   "Delete a virtual host and all of its queues and messages",
-		Example: "  trine vhost delete test",
-		Args:    one("test"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if !yes && term.Asked() {
-				var queues []struct{ Messages int64 }
-				if err := c.Call(http.MethodGet, remote.Rabbit("queues", args[0]), nil, nil, &queues); err != nil {
-					return c.missing(err, "virtual host", args[0], remote.Rabbit("vhosts"))
-				}
-				messages := int64(0)
-				for _, q := range queues {
-					messages += q.Messages
-				}
-				if err := term.Confirm(false, fmt.Sprintf("This will delete virtual host %q, including %s and %s.", args[0],
-					term.Count(len(queues), "queue"), term.Count(messages, "message"))); err != nil {
-					return err
-				}
-			}
-			if err := c.Call(http.MethodDelete, remote.Rabbit("vhosts", args[0]), nil, nil, nil); err != nil {
-				return c.missing(err, "virtual host", args[0], remote.Rabbit("vhosts"))
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Deleted virtual host %q.\n", args[0])
-			return nil
-		},
+		Use:               "delete NAME",
+		Aliases:           []string{"rm"},
+		Short:             "Delete a virtual host and all of its queues and messages",
+		Example:           "  trine vhost delete test",
+		Args:              one("test"),
 		ValidArgsFunction: c.complete("vhosts", 1),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return ch.Run(remote.Say("Deleted virtual host %q.", args[0]), remote.Request{Method: http.MethodDelete,
+			Path: remote.Rabbit("vhosts", args[0]), Explain: c.explainMissing("virtual host", args[0], remote.Rabbit("vhosts"))})
+	}
 	return cmd
 }

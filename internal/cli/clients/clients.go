@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -96,7 +95,6 @@ func since(ms int64) any {
 
 func (c *commands) close() *cobra.Command {
 	var reason string
-	var yes bool
 	cmd := &cobra.Command{
 		Use:     "close ADDRESS|USER...",
 		Aliases: []string{"end", "kill"},
@@ -105,36 +103,30 @@ func (c *commands) close() *cobra.Command {
 			"To keep a user out, use trine user block.",
 		Example: "  trine client close 10.0.0.7:51234 --reason 'upgrade to release 7 first'\n  trine client close shop",
 		Args:    cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			all, err := remote.All[monitor.Client](&c.Client, "clients", url.Values{"fresh": {"1"}})
-			if err != nil {
-				return err
-			}
-			queries := make([]url.Values, len(args))
-			for i, arg := range args {
-				if queries[i], err = selectClients(all, arg); err != nil {
-					return err
-				}
-			}
-			if err := term.Confirm(yes, "This will disconnect "+strings.Join(args, ", ")+"."); err != nil {
-				return err
-			}
-			for i, q := range queries {
-				q.Set("reason", reason)
-				if err := c.Call(http.MethodDelete, "client", q, nil, nil); err != nil {
-					return err
-				}
-				if q.Has("user") {
-					fmt.Fprintf(cmd.OutOrStdout(), "Closed the connections of user %q.\n", args[i])
-				} else {
-					fmt.Fprintf(cmd.OutOrStdout(), "Closed the connection from %s.\n", args[i])
-				}
-			}
-			return nil
-		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason to send to the client, if the protocol supports it")
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	ch := c.Changer(cmd, remote.Destroys)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		all, err := remote.All[monitor.Client](&c.Client, "clients", url.Values{"fresh": {"1"}})
+		if err != nil {
+			return err
+		}
+		var requests []remote.Request
+		for _, arg := range args {
+			r := remote.Request{Method: http.MethodDelete, Path: "client", Done: fmt.Sprintf("Closed the connection from %s.", arg)}
+			if r.Query, err = selectClients(all, arg); err != nil {
+				return err
+			}
+			if r.Query.Has("user") {
+				r.Done = fmt.Sprintf("Closed the connections of user %q.", arg)
+			}
+			if reason != "" {
+				r.Query.Set("reason", reason)
+			}
+			requests = append(requests, r)
+		}
+		return ch.RunAll(requests...)
+	}
 	return cmd
 }
 

@@ -83,29 +83,29 @@ func (c *commands) adviceWithoutLinks() string {
 }
 
 func (c *commands) restart() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:     "restart ID|UPSTREAM",
 		Short:   "Restart a link, or all links of an upstream",
 		Example: "  trine federation restart east",
 		Args:    term.OneArg("a link's ID or an upstream's name", "east"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			links, err := c.fetchLinks()
-			if err != nil {
-				return err
-			}
-			links = slices.DeleteFunc(links, func(l link) bool { return l.text("id") != args[0] && l.text("upstream") != args[0] })
-			if len(links) == 0 {
-				return fmt.Errorf("no link in virtual host %q has the ID or upstream %q; to list the links: trine federation links",
-					c.vhost, args[0])
-			}
-			for _, l := range links {
-				path := remote.Rabbit("federation-links", "vhost", c.vhost, l.text("id"), l.text("node"), "restart")
-				if err := c.Call(http.MethodDelete, path, nil, nil, nil); err != nil {
-					return err
-				}
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Restarted %s.\n", term.Count(len(links), "link"))
-			return nil
-		},
 	}
+	ch := c.Changer(cmd, 0)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		links, err := c.fetchLinks()
+		if err != nil {
+			return err
+		}
+		var requests []remote.Request
+		for _, l := range links {
+			if l.text("id") == args[0] || l.text("upstream") == args[0] {
+				requests = append(requests, remote.Request{Method: http.MethodDelete,
+					Path: remote.Rabbit("federation-links", "vhost", c.vhost, l.text("id"), l.text("node"), "restart")})
+			}
+		}
+		if len(requests) == 0 {
+			return fmt.Errorf("no link in virtual host %q has the ID or upstream %q; to list the links: trine federation links", c.vhost, args[0])
+		}
+		return ch.Run(remote.Say("Restarted %s.", term.Count(len(requests), "link")), requests...)
+	}
+	return cmd
 }

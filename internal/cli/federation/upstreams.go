@@ -114,34 +114,34 @@ func (c *commands) set() *cobra.Command {
 		Use:     "set NAME",
 		Aliases: []string{"create"},
 		Short:   "Create or replace an upstream or an upstream set",
+		Long:    "Create or replace an upstream or an upstream set. As trine federation create, the command does not replace one.",
 		Example: "  trine federation set east --uri amqps://app:secret@east.example.com --definition max-hops=2\n" +
 			"  trine federation set coasts --members east,west",
 		Args: term.OneArg("a name", "east --uri amqp://east.example.com"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("uri-file") {
-				var err error
-				if uris, err = term.ReadURIs(cmd, "uri-file"); err != nil {
-					return err
-				}
-			}
-			value, err := buildValue(uris, members, settings)
-			if err != nil {
-				return err
-			}
-			name, noun := component(len(members) > 0)
-			path := remote.Rabbit("parameters", name, c.vhost, args[0])
-			if err := c.Call(http.MethodPut, path, nil, map[string]any{"value": value}, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Set %s %q.\n", noun, args[0])
-			return nil
-		},
 	}
 	cmd.Flags().StringArrayVar(&uris, "uri", nil, "AMQP URI of the upstream broker (repeatable, one for each of its nodes)")
 	cmd.Flags().String("uri-file", "", "file with the URIs, one per line, or - for standard input")
 	cmd.MarkFlagsMutuallyExclusive("uri", "uri-file")
 	cmd.Flags().StringSliceVar(&members, "members", nil, "comma-separated upstreams; creates an upstream set")
 	cmd.Flags().StringArrayVarP(&settings, "definition", "d", nil, "upstream setting as NAME=VALUE (repeatable)")
+	ch := c.Changer(cmd, remote.Creates|remote.Destroys)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if cmd.Flags().Changed("uri-file") {
+			var err error
+			if uris, err = term.ReadURIs(cmd, "uri-file"); err != nil {
+				return err
+			}
+		}
+		value, err := buildValue(uris, members, settings)
+		if err != nil {
+			return err
+		}
+		name, noun := component(len(members) > 0)
+		return ch.Run(remote.Say("Set %s %q.", noun, args[0]), remote.Request{Method: http.MethodPut,
+			Path: remote.Rabbit("parameters", name, c.vhost, args[0]), Body: map[string]any{"value": value},
+			Query:   remote.CreateOnly(ch.Lenient() || cmd.CalledAs() == "create"),
+			Explain: remote.Advise("%s %q already exists; to replace it, use trine federation set", noun, args[0])})
+	}
 	return cmd
 }
 
@@ -150,16 +150,13 @@ func buildValue(uris, members, settings []string) (any, error) {
 	if (len(uris) == 0) == (len(members) == 0) {
 		return nil, errors.New("specify either --uri for an upstream, or --members for an upstream set")
 	}
-	definition := map[string]any{}
-	for i, setting := range settings {
-		key, value, ok := strings.Cut(setting, "=")
-		switch {
-		case !ok:
-			return nil, fmt.Errorf("--definition number %d is invalid (expected NAME=VALUE)", i+1)
-		case key == "exchange", key == "queue", key == "consumer-tag": // names, even if they look like numbers
-			definition[key] = value
-		default:
-			definition[key] = remote.Value(value)
+	definition, err := remote.Arguments("definition", settings)
+	if err != nil {
+		return nil, err
+	}
+	for _, setting := range settings {
+		if key, value, _ := strings.Cut(setting, "="); key == "exchange" || key == "queue" || key == "consumer-tag" {
+			definition[key] = value // a name, even if it looks like a number
 		}
 	}
 	if len(uris) > 0 {
@@ -175,32 +172,21 @@ func buildValue(uris, members, settings []string) (any, error) {
 }
 
 func (c *commands) delete() *cobra.Command {
-	var isSet, yes bool
+	var isSet bool
 	cmd := &cobra.Command{
 		Use:     "delete NAME",
 		Aliases: []string{"rm"},
 		Short:   "Delete an upstream or an upstream set",
+		Long: "Delete an upstream or an upstream set, and its links. Exchange links delete their upstream queues, with\n" +
+			"any messages that they have not copied yet.",
 		Example: "  trine federation delete east",
 		Args:    term.OneArg("a name", "east"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			name, noun := component(isSet)
-			path, err := c.existing(name, noun, args[0])
-			if err != nil {
-				return err
-			}
-			if err := term.Confirm(yes, fmt.Sprintf("This will delete %s %q and its links. Exchange links will delete "+
-				"their upstream queues, with any messages that they have not copied yet.", noun, args[0])); err != nil {
-				return err
-			}
-			if err := c.Call(http.MethodDelete, path, nil, nil, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Deleted %s %q.\n", noun, args[0])
-			return nil
-		},
 	}
 	cmd.Flags().BoolVar(&isSet, "upstream-set", false, "delete an upstream set")
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return ch.RunAll(c.request(http.MethodDelete, isSet, args[0], "", "Deleted"))
+	}
 	return cmd
 }
 
@@ -213,35 +199,24 @@ func (c *commands) start() *cobra.Command {
 			"by a link or read from --definitions. Its links then use your permissions in this cluster.",
 		Example: "  trine federation start east",
 		Args:    term.OneArg("a name", "east"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			name, noun := component(isSet)
-			path, err := c.existing(name, noun, args[0])
-			if err != nil {
-				return err
-			}
-			if err := c.Call(http.MethodPost, path+"/start", nil, nil, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Started %s %q.\n", noun, args[0])
-			return nil
-		},
 	}
 	cmd.Flags().BoolVar(&isSet, "upstream-set", false, "start an upstream set")
+	ch := c.Changer(cmd, 0)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return ch.RunAll(c.request(http.MethodPost, isSet, args[0], "/start", "Started"))
+	}
 	return cmd
 }
 
-// existing returns the API path of a parameter, or an error that suggests a similar name.
-func (c *commands) existing(component, noun, name string) (string, error) {
-	var found []parameter
-	if err := c.Call(http.MethodGet, remote.Rabbit("parameters", component, c.vhost), nil, nil, &found); err != nil {
-		return "", err
-	}
-	var names []string
-	for _, p := range found {
-		names = append(names, p.Name)
-	}
-	if !slices.Contains(names, name) {
-		return "", term.MissingName(noun, name, names)
-	}
-	return remote.Rabbit("parameters", component, c.vhost, name), nil
+// request returns a request about an existing upstream or set, whose error suggests a similar name.
+func (c *commands) request(method string, isSet bool, name, suffix, done string) remote.Request {
+	component, noun := component(isSet)
+	list := remote.Rabbit("parameters", component, c.vhost)
+	return remote.Request{Method: method, Path: list + "/" + remote.Segment(name) + suffix, Done: fmt.Sprintf("%s %s %q.", done, noun, name),
+		Explain: func(err error) error {
+			if remote.NotFound(err) {
+				return term.MissingName(fmt.Sprintf("%s %q", noun, name), name, c.Names(list, ""))
+			}
+			return err
+		}}
 }

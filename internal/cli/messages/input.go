@@ -43,7 +43,7 @@ type emitFunc func(m *bulk.Message, number int)
 func (in *input) place(number int) string {
 	switch {
 	case in.body != nil:
-		return "BODY"
+		return "message 1"
 	case len(in.files) > 0:
 		return fmt.Sprintf("file %q", in.files[number-1])
 	case len(in.delimiter) == 0 || string(in.delimiter) == "\n":

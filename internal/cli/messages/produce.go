@@ -66,6 +66,13 @@ func Produce() *cobra.Command {
 	term.DurationVar(f, &c.delay, "delay", 0, "RocketMQ delivery delay, such as 30s; required for delay topics")
 	f.BoolVar(&c.atLeastOnce, "at-least-once", false, "resend messages whose outcome is unknown instead of stopping; this can create duplicates")
 	c.session.flags(cmd)
+	completeName := cmd.ValidArgsFunction
+	cmd.ValidArgsFunction = func(cmd *cobra.Command, args []string, part string) ([]cobra.Completion, cobra.ShellCompDirective) {
+		if len(args) > 0 || c.exchange != "" {
+			return nil, cobra.ShellCompDirectiveDefault // files
+		}
+		return completeName(cmd, args, part)
+	}
 	return cmd
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/protocol/rabbitmq/mqttapi"
 )
@@ -93,7 +94,6 @@ func (c *commands) showRetained() *cobra.Command {
 }
 
 func (c *commands) deleteRetained() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{
 		Use:     "delete TOPIC",
 		Aliases: []string{"rm"},
@@ -101,17 +101,11 @@ func (c *commands) deleteRetained() *cobra.Command {
 		Long:    "Delete the retained message of a topic. Current subscribers are not notified.",
 		Example: "  trine mqtt retained delete sensors/17/status",
 		Args:    term.OneArg("a topic", "sensors/17/status"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := term.Confirm(yes, fmt.Sprintf("This will delete the retained message of topic %q.", args[0])); err != nil {
-				return err
-			}
-			if err := c.Call(http.MethodDelete, "mqtt/retained/message", c.topicQuery(args[0]), nil, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Deleted the retained message of topic %q.\n", args[0])
-			return nil
-		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		return ch.Run(remote.Say("Deleted the retained message of topic %q.", args[0]),
+			remote.Request{Method: http.MethodDelete, Path: "mqtt/retained/message", Query: c.topicQuery(args[0])})
+	}
 	return cmd
 }

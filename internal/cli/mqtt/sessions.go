@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,7 +15,6 @@ import (
 	"trine/internal/protocol/rabbitmq/mqtt/settings"
 	"trine/internal/protocol/rabbitmq/mqttapi"
 	"trine/internal/service/monitor"
-	"trine/internal/util/english"
 )
 
 func (c *commands) listSessions() *cobra.Command {
@@ -116,7 +114,7 @@ func (c *commands) showSession() *cobra.Command {
 }
 
 func (c *commands) deleteSession() *cobra.Command {
-	var yes, all bool
+	var all bool
 	var offlineFor time.Duration
 	cmd := &cobra.Command{
 		Use:     "delete [CLIENT_ID]",
@@ -125,7 +123,7 @@ func (c *commands) deleteSession() *cobra.Command {
 		Long: "Delete a session with its subscriptions and undelivered messages. If the client is connected, it is\n" +
 			"disconnected and its will is published. It gets a new session when it reconnects.\n\n" +
 			"With --offline-for instead of a client ID, all sessions that have been offline for that long are deleted.",
-		Example: "  trine mqtt sessions delete sensor-17\n  trine mqtt sessions delete --offline-for 720h",
+		Example: "  trine mqtt sessions delete sensor-17\n  trine mqtt sessions delete --offline-for 30d",
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch bulk := cmd.Flags().Changed("offline-for"); {
 			case !bulk && all:
@@ -139,62 +137,52 @@ func (c *commands) deleteSession() *cobra.Command {
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 0 {
-				return c.deleteOffline(cmd.OutOrStdout(), offlineFor, all, yes)
-			}
-			s, err := c.session(args)
-			if err != nil {
-				return err
-			}
-			what := fmt.Sprintf("This will delete the %s session %q with its subscriptions and undelivered messages.", s.State, s.ClientID)
-			if err := term.Confirm(yes, what); err != nil {
-				return err
-			}
-			if err := c.Call(http.MethodDelete, "mqtt/session", c.sessionQuery(args[0]), nil, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Deleted session %q.\n", args[0])
-			return nil
-		},
 	}
-	term.DurationVar(cmd.Flags(), &offlineFor, "offline-for", 0, "minimum time since the disconnection of the sessions to delete, such as 720h")
+	term.DurationVar(cmd.Flags(), &offlineFor, "offline-for", 0, "minimum time since the disconnection of the sessions to delete, such as 30d")
 	cmd.Flags().BoolVar(&all, "all", false, "with --offline-for, delete the sessions of all virtual hosts")
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return c.deleteOffline(ch, offlineFor, all)
+		}
+		return ch.Run(remote.Say("Deleted session %q.", args[0]),
+			remote.Request{Method: http.MethodDelete, Path: "mqtt/session", Query: c.sessionQuery(args[0])})
+	}
 	return cmd
 }
 
 // deleteOffline deletes the sessions that have been offline for the given time. It skips those whose clients return meanwhile.
-func (c *commands) deleteOffline(w io.Writer, offlineFor time.Duration, allVHosts, yes bool) error {
+func (c *commands) deleteOffline(ch *remote.Changer, offlineFor time.Duration, allVHosts bool) error {
 	sessions, err := c.sessions(nil, mqttapi.Offline, allVHosts)
 	if err != nil {
 		return err
 	}
-	cutoff := time.Now().Add(-offlineFor).UnixMilli()
-	sessions = slices.DeleteFunc(sessions, func(s mqttapi.Session) bool { return s.Since == 0 || int64(s.Since) > cutoff })
-	if len(sessions) == 0 {
-		fmt.Fprintf(w, "No MQTT sessions have been offline for %v.\n", offlineFor)
-		return nil
-	}
-	what := english.Count(len(sessions), "offline session with its", "offline sessions with their")
-	if err := term.Confirm(yes, "This will delete "+what+" subscriptions and undelivered messages."); err != nil {
-		return err
-	}
-	deleted := 0
-	defer func() { fmt.Fprintf(w, "Deleted %s.\n", english.Count(deleted, "session", "sessions")) }()
+	cutoff, deleted := time.Now().Add(-offlineFor).UnixMilli(), 0
+	var requests []remote.Request
 	for _, listed := range sessions {
-		q, current := url.Values{"vhost": {listed.VHost}, "client_id": {listed.ClientID}}, mqttapi.Session{}
-		err := c.Call(http.MethodGet, "mqtt/session", q, nil, &current)
-		if err == nil && current.State == mqttapi.Offline && current.Since == listed.Since {
-			if err = c.Call(http.MethodDelete, "mqtt/session", q, nil, nil); err == nil {
-				deleted++
-			}
+		if listed.Since == 0 || int64(listed.Since) > cutoff {
+			continue
 		}
-		if err != nil && !remote.NotFound(err) {
+		r := remote.Request{Method: http.MethodDelete, Path: "mqtt/session", Query: url.Values{"vhost": {listed.VHost}, "client_id": {listed.ClientID}}}
+		r.Send = func(confirmed url.Values) error {
+			var current mqttapi.Session
+			err := c.Call(http.MethodGet, r.Path, r.Query, nil, &current)
+			if err == nil && current.State == mqttapi.Offline && current.Since == listed.Since {
+				if err = c.Call(r.Method, r.Path, confirmed, nil, nil); err == nil {
+					deleted++
+				}
+			}
+			return err
+		}
+		r.Explain = func(err error) error {
+			if remote.NotFound(err) {
+				return nil
+			}
 			return fmt.Errorf("failed to delete session %q: %w", listed.ClientID, err)
 		}
+		requests = append(requests, r)
 	}
-	return nil
+	return ch.Run(func(w io.Writer) { fmt.Fprintf(w, "Deleted %s.\n", term.Count(deleted, "session")) }, requests...)
 }
 
 // sessions lists the sessions that match an optional filter and state.

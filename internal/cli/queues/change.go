@@ -1,12 +1,9 @@
 package queues
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -25,7 +22,6 @@ func (c *commands) completeQueue(most int) cobra.CompletionFunc {
 
 func (c *commands) create() *cobra.Command {
 	var kind string
-	var args arguments
 	var autoDelete, transient bool
 	cmd := &cobra.Command{
 		Use:     "create NAME",
@@ -38,148 +34,89 @@ func (c *commands) create() *cobra.Command {
 		Example: "  trine queue create orders --type quorum\n" +
 			"  trine queue create jobs --argument x-max-length=10000 --argument x-dead-letter-exchange=dead",
 		Args: one("orders"),
-		RunE: func(cmd *cobra.Command, a []string) error {
-			if kind != "" {
-				if other, ok := args.values()["x-queue-type"]; ok && other != kind {
-					term.Warn("--argument x-queue-type has no effect with --type")
-				}
-				args.set("x-queue-type", kind)
-			}
-			body := map[string]any{"durable": !transient, "auto_delete": autoDelete, "arguments": args.values()}
-			if err := c.Call(http.MethodPut, c.queuePath(a[0]), nil, body, nil); err != nil {
-				return err
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Declared queue %q.\n", a[0])
-			return nil
-		},
 	}
 	cmd.Flags().StringVarP(&kind, "type", "t", "", "queue type: quorum, classic or stream (default: the virtual host's default type)")
 	_ = cmd.RegisterFlagCompletionFunc("type", cobra.FixedCompletions([]string{"quorum", "classic", "stream"},
 		cobra.ShellCompDirectiveNoFileComp)) // it is there
-	args.flag(cmd)
+	given := argumentFlag(cmd)
 	cmd.Flags().BoolVar(&autoDelete, "auto-delete", false, "delete the queue when its last consumer unsubscribes")
 	cmd.Flags().BoolVar(&transient, "transient", false, "delete the queue when its node stops (classic queues only)")
+	ch := c.Changer(cmd, remote.Creates)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		arguments, err := remote.Arguments("argument", *given)
+		if err != nil {
+			return err
+		}
+		if kind != "" {
+			if other, ok := arguments["x-queue-type"]; ok && other != kind {
+				term.Warn("--argument x-queue-type has no effect with --type")
+			}
+			arguments["x-queue-type"] = kind
+		}
+		return ch.Run(remote.Say("Declared queue %q.", args[0]), remote.Request{Method: http.MethodPut, Path: c.queuePath(args[0]),
+			Query: remote.CreateOnly(ch.Lenient()), Body: map[string]any{"durable": !transient, "auto_delete": autoDelete, "arguments": arguments}})
+	}
 	return cmd
-}
-
-// ask says what goes with queues, and asks whether that is wanted.
-func (c *commands) ask(yes bool, does string, args []string) error {
-	if yes || !term.Asked() {
-		return nil
-	}
-	var what []string
-	for _, name := range args {
-		var q queue
-		if err := c.Call(http.MethodGet, c.queuePath(name), nil, nil, &q); err != nil {
-			return c.named(err, "queue", name)
-		}
-		text := term.Text(name)
-		if q.Messages != nil {
-			text += " with " + term.Count(*q.Messages, "message")
-		}
-		if q.Consumers != nil && *q.Consumers > 0 {
-			text += " and " + term.Count(*q.Consumers, "consumer")
-		}
-		what = append(what, text)
-	}
-	return term.Confirm(false, fmt.Sprintf("This will %s %s in virtual host %q.", does, strings.Join(what, ", "), c.vhost))
 }
 
 func (c *commands) delete() *cobra.Command {
-	var yes, empty, unused bool
 	cmd := &cobra.Command{
-		Use:     "delete NAME...",
-		Aliases: []string{"rm"},
-		Short:   "Delete queues and their messages",
-		Example: "  trine queue delete orders --if-empty",
-		Args:    cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.ask(yes, "delete", args); err != nil {
-				return err
-			}
-			q := url.Values{}
-			if empty {
-				q.Set("if-empty", "true")
-			}
-			if unused {
-				q.Set("if-unused", "true")
-			}
-			return each(args, func(name string) error {
-				if err := c.Call(http.MethodDelete, c.queuePath(name), q, nil, nil); err != nil {
-					return c.deleteError(err, "queue", name)
-				}
-				fmt.Fprintf(cmd.OutOrStdout(), "Deleted queue %q.\n", name)
-				return nil
-			})
-		},
+		Use:               "delete NAME...",
+		Aliases:           []string{"rm"},
+		Short:             "Delete queues and their messages",
+		Example:           "  trine queue delete orders --if-empty",
+		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: c.completeQueue(100),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
-	cmd.Flags().BoolVar(&empty, "if-empty", false, "delete only if the queue is empty")
-	cmd.Flags().BoolVar(&unused, "if-unused", false, "delete only if the queue has no consumers")
-	return cmd
-}
-
-// each does something with every argument, also after one that failed.
-func each(args []string, do func(string) error) error {
-	var all []error
-	for _, a := range args {
-		all = append(all, do(a))
-	}
-	return errors.Join(all...)
+	cmd.Flags().Bool("if-empty", false, "delete only if the queue is empty")
+	cmd.Flags().Bool("if-unused", false, "delete only if the queue has no consumers")
+	return c.deleteAll(cmd, "queue", "if-empty", "if-unused")
 }
 
 func (c *commands) purge() *cobra.Command {
-	var yes bool
 	cmd := &cobra.Command{
 		Use:     "purge NAME...",
 		Aliases: []string{"empty"},
 		Short:   "Delete all ready messages from queues",
 		Long: "Delete all ready messages and waiting dead letters from queues. Unacknowledged messages are kept.\n" +
 			"Purged messages are not dead-lettered.",
-		Example: "  trine queue purge orders",
-		Args:    cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.ask(yes, "purge", args); err != nil {
-				return err
-			}
-			return each(args, func(name string) error {
-				if err := c.Call(http.MethodDelete, c.queuePath(name, "contents"), nil, nil, nil); err != nil {
-					return c.named(err, "queue", name)
-				}
-				fmt.Fprintf(cmd.OutOrStdout(), "Purged queue %q.\n", name)
-				return nil
-			})
-		},
+		Example:           "  trine queue purge orders",
+		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: c.completeQueue(100),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
+	ch := c.Changer(cmd, remote.Destroys)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		var requests []remote.Request
+		for _, name := range args {
+			requests = append(requests, remote.Request{Method: http.MethodDelete, Path: c.queuePath(name, "contents"),
+				Explain: func(err error) error { return c.named(err, "queue", name) }, Done: fmt.Sprintf("Purged queue %q.", name)})
+		}
+		return ch.RunAll(requests...)
+	}
 	return cmd
 }
 
-// arguments are NAME=VALUE, where a value is JSON, or text where it is none.
-type arguments struct {
-	given []string
-	more  map[string]any
+func argumentFlag(cmd *cobra.Command) *[]string {
+	return cmd.Flags().StringArrayP("argument", "a", nil,
+		"optional argument as NAME=VALUE, such as x-max-length=1000, x-message-ttl=2h or x-max-length-bytes=1GB (repeatable)")
 }
 
-func (a *arguments) flag(cmd *cobra.Command) {
-	cmd.Flags().StringArrayVarP(&a.given, "argument", "a", nil, "optional argument as NAME=VALUE, such as x-max-length=1000 (repeatable)")
-}
-
-func (a *arguments) set(name string, v any) {
-	if a.more == nil {
-		a.more = map[string]any{}
+// deleteAll deletes queues or exchanges. The flags that the user has set among conditions become parameters.
+func (c *commands) deleteAll(cmd *cobra.Command, kind string, conditions ...string) *cobra.Command {
+	ch := c.Changer(cmd, remote.Deletes)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		q := url.Values{}
+		for _, name := range conditions {
+			if cmd.Flag(name).Value.String() == "true" {
+				q.Set(name, "true")
+			}
+		}
+		var requests []remote.Request
+		for _, name := range args {
+			requests = append(requests, remote.Request{Method: http.MethodDelete, Path: remote.Rabbit(kind+"s", c.vhost, name), Query: q,
+				Explain: func(err error) error { return c.deleteError(err, kind, name) }, Done: fmt.Sprintf("Deleted %s %q.", kind, name)})
+		}
+		return ch.RunAll(requests...)
 	}
-	a.more[name] = v
-}
-
-func (a *arguments) values() map[string]any {
-	all := map[string]any{}
-	for _, one := range a.given {
-		name, value, _ := strings.Cut(one, "=")
-		all[strings.TrimSpace(name)] = remote.Value(value)
-	}
-	maps.Copy(all, a.more)
-	return all
+	return cmd
 }

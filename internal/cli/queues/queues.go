@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -167,7 +166,7 @@ func (c *commands) named(err error, kind, name string) error {
 	if !remote.NotFound(err) {
 		return err
 	}
-	if strings.HasSuffix(err.Error(), "is down or inaccessible") {
+	if remote.QueueDown(err) {
 		return fmt.Errorf("%w; run trine status", err)
 	}
 	return term.MissingName(fmt.Sprintf("%s %q in virtual host %q", kind, name, c.vhost), name,

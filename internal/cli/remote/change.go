@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -58,6 +59,8 @@ type Changer struct {
 	Later []operation.Change
 	// Plan is the plan of all requests, once Run has it.
 	Plan operation.Plan
+	// Unplanned is set by Run if the node is too old to make plans.
+	Unplanned bool
 
 	client  *Client
 	cmd     *cobra.Command
@@ -95,7 +98,7 @@ func (ch *Changer) Lenient() bool { return ch.lenient }
 func (ch *Changer) Tolerates(err error) bool {
 	r, ok := errors.AsType[*Refusal](err)
 	disabled := ok && r.Kind == core.Unavailable.String() // status 404 from a node without the protocol
-	return ok && ch.lenient && !r.TooOld && !disabled && (ch.has(Deletes) && NotFound(err) || ch.has(Creates) && Exists(err))
+	return ok && ch.lenient && !r.TooOld && !disabled && (ch.has(Deletes) && NotFound(err) && !QueueDown(err) || ch.has(Creates) && Exists(err))
 }
 
 // plannedRequest is a request that the node has validated.
@@ -194,12 +197,10 @@ func (ch *Changer) plan(requests []Request) (planned []plannedRequest, err error
 		}
 		var p operation.Plan
 		err := r.Plan(httpjson.PlanPrefix+path, &p)
-		refusal, _ := errors.AsType[*Refusal](err)
-		switch {
-		case refusal != nil && refusal.TooOld && !ch.DryRun: // a rolling upgrade needs the commands for nodes of both releases
-			p.Add(operation.Change{Action: operation.Run, Text: "Run " + ch.cmd.CommandPath() + " on a node that is too old to plan it",
-				Uncounted: ch.has(Deletes | Destroys)})
-		case err != nil:
+		if refusal, ok := errors.AsType[*Refusal](err); ok && refusal.TooOld && !ch.DryRun && r.Query.Get("mode") != "alter" {
+			err = ch.planForOldNode(&r, &p)
+		}
+		if err != nil {
 			if err = ch.explain(&r, err); err != nil {
 				return nil, err
 			}
@@ -213,6 +214,36 @@ func (ch *Changer) plan(requests []Request) (planned []plannedRequest, err error
 		ch.Plan.Add(ch.Later...)
 	}
 	return planned, nil
+}
+
+// planForOldNode stands in for the plan of a node of the previous release, which a rolling upgrade needs the commands for.
+// Such a node ignores the parameter mode.
+func (ch *Changer) planForOldNode(r *Request, p *operation.Plan) error {
+	ch.Unplanned = true
+	if r.Query.Get("mode") == "create" && ch.client.Call(http.MethodGet, r.Path, nil, nil, nil) == nil {
+		return Existing(errors.New("the object already exists"))
+	}
+	p.Add(operation.Change{Action: operation.Run, Text: "Run " + ch.cmd.CommandPath() + " on a node that is too old to plan it",
+		Uncounted: ch.has(Deletes | Destroys)})
+	return nil
+}
+
+// CreateOnly returns the query with which a PUT in RabbitMQ's API refuses to replace an object, or nil unless only is set.
+func CreateOnly(only bool) url.Values {
+	if !only {
+		return nil
+	}
+	return url.Values{"mode": {"create"}}
+}
+
+// Advise returns an Explain function for a request that creates an object. It replaces the error that the object exists.
+func Advise(format string, args ...any) func(error) error {
+	return func(err error) error {
+		if Exists(err) {
+			return fmt.Errorf(format, args...)
+		}
+		return err
+	}
 }
 
 // promptChangesMax limits the harmless changes that a prompt lists.

@@ -57,6 +57,12 @@ func Status(err error) int {
 // NotFound reports whether a node responded that an object does not exist.
 func NotFound(err error) bool { return Status(err) == http.StatusNotFound }
 
+// QueueDown reports whether RabbitMQ's API has used the status 404 for a queue that exists, but is unavailable.
+func QueueDown(err error) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && r.Code == http.StatusNotFound && strings.HasSuffix(r.Reason, "is down or inaccessible")
+}
+
 // Forbidden reports whether a node responded that the user lacks a permission.
 func Forbidden(err error) bool { return Status(err) == http.StatusForbidden }
 
@@ -135,19 +141,21 @@ func (c *Client) refusal(u *url.URL, resp *http.Response) error {
 			return err
 		}
 	}
-	text := cmp.Or(rabbitReasons[reason], reason)
+	var details struct{ Kind, Message string } // RabbitMQ's API has a message if its reason is terse
+	_ = json.Unmarshal(body, &details)
+	text := cmp.Or(details.Message, rabbitReasons[reason], reason)
+	if reason != AccessRefused {
+		text = cmp.Or(rabbitReasons[reason], text)
+	}
 	if c.login != nil && c.login.usesToken() {
 		text = cmp.Or(resp.Header.Get(auth.DenialHeader), tokenReasons[reason], text)
 	}
-	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
+	denied := details.Kind == "" || details.Kind == core.Denied.String() // RabbitMQ also refuses reserved names with these statuses
+	if denied && (resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden) {
 		text = strings.TrimSuffix(text, ".") + c.accessAdvice(text)
 	}
-	r := &Refusal{Code: resp.StatusCode, Reason: reason, text: fmt.Sprintf("node at %s: %s", c.At, term.Text(text)),
+	r := &Refusal{Code: resp.StatusCode, Reason: reason, Kind: details.Kind, text: fmt.Sprintf("node at %s: %s", c.At, term.Text(text)),
 		passwordRefused: refusesPassword(u, resp, reason)}
-	var details httpjson.Problem
-	if json.Unmarshal(body, &details) == nil {
-		r.Kind = details.Kind
-	}
 	if r.passwordRefused && c.login != nil {
 		c.login.refused.Store(r)
 	}

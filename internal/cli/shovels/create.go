@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,6 +15,7 @@ import (
 	"trine/internal/cli/term"
 	"trine/internal/protocol/rabbitmq/client"
 	"trine/internal/protocol/rabbitmq/shovel"
+	"trine/internal/service/operation"
 )
 
 // settingFlags are the flags that set one key of the definition.
@@ -42,13 +45,6 @@ func (c *commands) create() *cobra.Command {
 			"  trine shovel create orders --src-uri-file old-broker.txt --src-queue orders --dest-queue orders\n" +
 			"  trine shovel create audit --src-exchange events --src-exchange-key '#' --dest-queue audit --set src-prefetch-count=100",
 		Args: term.OneArg("NAME", "retry --src-queue failed --dest-queue jobs"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			value, err := c.definition(cmd, settings)
-			if err != nil {
-				return err
-			}
-			return c.put(cmd.OutOrStdout(), args[0], value, replace)
-		},
 	}
 	for _, end := range [][2]string{{"src", "source"}, {"dest", "destination"}} {
 		cmd.Flags().StringArray(end[0]+"-uri", nil, "AMQP URI of the "+end[1]+" (repeatable; default: this cluster)")
@@ -61,6 +57,25 @@ func (c *commands) create() *cobra.Command {
 	cmd.Flags().StringArrayVar(&settings, "set", nil, "any other shovel setting as NAME=VALUE, where VALUE may be JSON (repeatable)")
 	cmd.Flags().BoolVar(&replace, "replace", false, "replace the shovel if it exists")
 	term.AllowEmpty(cmd.Flags(), "src-exchange-key", "dest-exchange", "dest-exchange-key")
+	ch := c.Changer(cmd, remote.Creates|remote.Destroys)
+	cmd.MarkFlagsMutuallyExclusive("replace", "if-not-exists")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		value, err := c.definition(cmd, settings)
+		if err != nil {
+			return err
+		}
+		if _, err := shovel.Parse(args[0], value); err != nil {
+			return fmt.Errorf("invalid shovel: %w", err)
+		}
+		return validationError(ch.Run(func(w io.Writer) {
+			result := "Created"
+			if replace && !slices.ContainsFunc(ch.Plan.Changes, func(c operation.Change) bool { return c.Action == operation.Create }) {
+				result = "Replaced"
+			}
+			fmt.Fprintf(w, "%s shovel %q. To see whether it has connected, run trine shovel list.\n", result, args[0])
+		}, remote.Request{Method: http.MethodPut, Path: c.parameter(args[0]), Query: remote.CreateOnly(!replace),
+			Body: map[string]any{"value": value}, Explain: remote.Advise("shovel %q already exists; add --replace to change it", args[0])}))
+	}
 	return cmd
 }
 
@@ -83,14 +98,9 @@ func (c *commands) definition(cmd *cobra.Command, settings []string) (map[string
 			value[f.key] = given.Value.String()
 		}
 	}
-	for _, setting := range settings {
-		key, text, ok := strings.Cut(setting, "=")
-		if !ok {
-			return nil, fmt.Errorf("invalid --set %q (expected NAME=VALUE)", setting)
-		}
-		value[key] = remote.Value(text)
-	}
-	return value, nil
+	more, err := remote.Arguments("set", settings)
+	maps.Copy(value, more)
+	return value, err
 }
 
 // uris returns the value for src-uri or dest-uri.
@@ -113,26 +123,6 @@ func (c *commands) uris(cmd *cobra.Command, flag string) (any, error) {
 		list[i] = uri
 	}
 	return list, nil
-}
-
-func (c *commands) put(w io.Writer, name string, value map[string]any, replace bool) error {
-	if _, err := shovel.Parse(name, value); err != nil {
-		return fmt.Errorf("invalid shovel: %w", err)
-	}
-	result := "Created"
-	switch err := c.Call(http.MethodGet, c.parameter(name), nil, nil, nil); {
-	case err == nil && !replace:
-		return fmt.Errorf("shovel %q already exists; add --replace to change it", name)
-	case err == nil:
-		result = "Replaced"
-	case !remote.NotFound(err):
-		return err
-	}
-	if err := c.Call(http.MethodPut, c.parameter(name), nil, map[string]any{"value": value}, nil); err != nil {
-		return validationError(err)
-	}
-	fmt.Fprintf(w, "%s shovel %q. To see whether it has connected, run trine shovel list.\n", result, name)
-	return nil
 }
 
 // validationError shortens RabbitMQ's multi-line response to an invalid parameter.

@@ -191,15 +191,13 @@ func printDetails(w io.Writer, s status) error {
 }
 
 // action completes a command that sends one request about a shovel, and prints result.
-func (c *commands) action(cmd *cobra.Command, result string, request func(name string) error) *cobra.Command {
+func (c *commands) action(cmd *cobra.Command, traits remote.Trait, result, method string, path func(name string) string) *cobra.Command {
 	cmd.Example = "  trine shovel " + cmd.Name() + " orders"
 	cmd.Args, cmd.ValidArgsFunction = term.OneArg("NAME", "orders"), c.completeName()
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := request(args[0]); err != nil {
-			return c.explain(validationError(err), args[0])
-		}
-		fmt.Fprintf(cmd.OutOrStdout(), "%s shovel %q.\n", result, args[0])
-		return nil
+	ch := c.Changer(cmd, traits)
+	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		err := ch.Run(remote.Say("%s shovel %q.", result, args[0]), remote.Request{Method: method, Path: path(args[0])})
+		return c.explain(validationError(err), args[0])
 	}
 	return cmd
 }
@@ -209,25 +207,17 @@ func (c *commands) start() *cobra.Command {
 		Long: "Start a shovel that was stored by an earlier release, restored from a backup, copied by a link or read\n" +
 			"from --definitions. Its connections to this cluster get your permissions. You can also use this command to\n" +
 			"take over a shovel from another user.",
-	}, "Started", func(name string) error { return c.Call(http.MethodPost, c.parameter(name, "start"), nil, nil, nil) })
+	}, 0, "Started", http.MethodPost, func(name string) string { return c.parameter(name, "start") })
 }
 
 func (c *commands) restart() *cobra.Command {
-	return c.action(&cobra.Command{Use: "restart NAME", Short: "Close a shovel's connections and reconnect"},
-		"Restarted", func(name string) error {
-			return c.Call(http.MethodDelete, remote.Rabbit("shovels", "vhost", c.vhost, name, "restart"), nil, nil, nil)
-		})
+	return c.action(&cobra.Command{Use: "restart NAME", Short: "Close a shovel's connections and reconnect"}, 0, "Restarted",
+		http.MethodDelete, func(name string) string { return remote.Rabbit("shovels", "vhost", c.vhost, name, "restart") })
 }
 
 func (c *commands) delete() *cobra.Command {
-	var yes bool
-	cmd := &cobra.Command{Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a shovel"}
-	cmd.Flags().BoolVar(&yes, "yes", false, "skip the confirmation prompt")
-	return c.action(cmd, "Deleted", func(name string) error {
-		if err := term.Confirm(yes, fmt.Sprintf("This will delete shovel %q. Its source and destination queues remain.\n"+
-			"If its source is an exchange, the messages that it has not copied yet are deleted.", name)); err != nil {
-			return err
-		}
-		return c.Call(http.MethodDelete, c.parameter(name), nil, nil, nil)
-	})
+	return c.action(&cobra.Command{Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a shovel",
+		Long: "Delete a shovel. Its source and destination queues remain. If its source is an exchange, the messages\n" +
+			"that it has not copied yet are deleted.",
+	}, remote.Deletes, "Deleted", http.MethodDelete, func(name string) string { return c.parameter(name) })
 }

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -69,6 +71,15 @@ func Value(v any) string {
 		return Text(fmt.Sprint(v))
 	}
 	return Text(string(b))
+}
+
+// Pairs returns settings as NAME=VALUE, sorted by name.
+func Pairs(settings map[string]any) string {
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		pairs = append(pairs, name+"="+Value(settings[name]))
+	}
+	return strings.Join(pairs, " ")
 }
 
 // Table prints rows under their headings.
