@@ -10,12 +10,12 @@ import (
 
 // readingVerbs are the last words of the commands that change nothing.
 var readingVerbs = strings.Fields(`list describe show status check verify permissions bindings upstreams links export read
-	authenticate audit events doctor version`)
+	authenticate audit events doctor version lost report shared reference`)
 
 // unplanned has the other commands that need no plan, by the reason. A name includes the commands below it.
 var unplanned = map[string][]string{
 	"it sends or receives messages, as a client does": {"produce", "consume", "queue get", "queue publish", "exchange publish", "topic publish"},
-	"it starts or controls processes":                 {"serve", "dev", "drill"},
+	"it starts or controls processes":                 {"serve", "dev", "drill", "node advertise", "config haproxy"},
 	"it only prints, or writes a new file":            {"backup create", "config import", "secret", "documents"},
 }
 
@@ -23,7 +23,9 @@ var unplanned = map[string][]string{
 var destroyingVerbs = strings.Fields("delete purge remove restore reset revoke unbind unshare close abort discard elect recover")
 
 // flagExceptions has the flags that a command lacks, by the reason.
-var flagExceptions = map[string][]string{}
+var flagExceptions = map[string][]string{
+	"its output is the log of an installation": {"setup --json"},
+}
 
 func TestEveryChangingCommandHasTheCommonFlags(t *testing.T) {
 	unused := map[string]bool{}

@@ -62,7 +62,7 @@ func RecoverCommand() *cobra.Command {
 	f.IntSliceVar(&r.lost, "lost", nil, "IDs of the permanently lost nodes")
 	f.StringVar(&r.data, "data", r.data, "data directory of the surviving node")
 	f.StringVar(&r.config, "config", "", "configuration file to read the data directory from")
-	f.BoolVar(&r.yes, "yes", false, "skip the confirmation prompt")
+	f.BoolVarP(&r.yes, "yes", "y", false, "skip the confirmation prompt")
 	f.BoolVar(&r.dry, "dry-run", false, "show the expected result without changing anything")
 	f.BoolVar(&r.report, "report", false, "show the report of the last recovery")
 	f.BoolVar(&r.json, "json", false, "output the report as JSON")
