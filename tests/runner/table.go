@@ -310,7 +310,8 @@ var rotation = []part{
 		steps: publicSuites("replicated", `amqp091-go amqplib kombu py-amqp aio-pika rabbit-hole go-amqp`)},
 	{name: "suites-amqp", tier: release, minutes: 17, subject: amqp091,
 		steps: publicSuites("three", `amqp091-go amqplib kombu py-amqp aio-pika js-tutorials rabbit-hole go-amqp stream-go celery`)},
-	{name: "suites-rabbitmqadmin", tier: release, minutes: 7, subject: `internal/protocol/rabbitmq/management`,
+	{name: "suites-rabbitmqadmin", tier: release, minutes: 7, subject: `internal/protocol/rabbitmq/management internal/protocol/rabbitmq/operations
+		internal/protocol/rabbitmq/schema`,
 		steps: publicSuites("three", `rabbitmqadmin`)},
 	// This part fails unless PIKA and TUTORIALS are set.
 	{name: "suites-checkouts", tier: release, minutes: 4, subject: amqp091, steps: publicSuites("three", `pika tutorials`)},

@@ -47,7 +47,7 @@ export async function read(request, signal) {
 }
 
 function sentence(answer, said) {
-  const reason = typeof said === 'object' ? said.reason ?? said.error : said;
+  const reason = typeof said === 'object' ? said.message ?? said.reason ?? said.error : said;
   return String(reason || `The server returned ${answer.status} ${answer.statusText}`.trim());
 }
 

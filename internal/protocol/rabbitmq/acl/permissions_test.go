@@ -73,7 +73,7 @@ func may(a Access, typ auth.Type, name string) check {
 
 func know(name string) check { return func(r *Rights) error { return r.MayKnow(auth.Queue, name) } }
 
-func declare(queue, argument, value string) check {
+func declaration(queue, argument, value string) check {
 	return func(r *Rights) error {
 		return r.MayAlso(auth.Queue, queue, wire.Table(nil).PutString(argument, value), "x-dead-letter-exchange")
 	}
@@ -151,10 +151,10 @@ var permissionCases = []permissionCase{
 	{know("r-1"), ""},
 	{know("other"), "configure access to queue 'other'"},
 
-	{declare("c-1", "x-other", "other"), ""},
-	{declare("r-1", "x-dead-letter-exchange", "w-1"), ""},
-	{declare("c-1", "x-dead-letter-exchange", "w-1"), "read access to queue 'c-1'"},
-	{declare("r-1", "x-dead-letter-exchange", "other"), "write access to exchange 'other'"},
+	{declaration("c-1", "x-other", "other"), ""},
+	{declaration("r-1", "x-dead-letter-exchange", "w-1"), ""},
+	{declaration("c-1", "x-dead-letter-exchange", "w-1"), "read access to queue 'c-1'"},
+	{declaration("r-1", "x-dead-letter-exchange", "other"), "write access to exchange 'other'"},
 
 	{bind(events, "in.a"), ""},
 	{bind(events, "out.a"), "read access to topic 'out.a' in exchange 'w-events'"},

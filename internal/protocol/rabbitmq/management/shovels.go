@@ -39,6 +39,7 @@ func shovelObject(t transfer.Status) object {
 		o["state"] = "terminated"
 	case t.State == transfer.Running && t.Blocked:
 		o["state"] = "blocked"
+		o["reason"] = "the destination does not accept messages; its queue may be full or unavailable, or its broker may have a resource alarm"
 	case t.State == transfer.Running && t.Throttled:
 		o["state"] = "flow"
 	}

@@ -19,7 +19,8 @@ func TestShovelStateIsOneThatRabbitmqadminDecodes(t *testing.T) {
 		{transfer.Status{State: transfer.Stopped}, "terminated", "stopped"},
 	} {
 		got := shovelObject(c.status)
-		if got["state"] != c.state || got["trine_state"] != c.exact || c.state == "running" && got["blocked_status"] != c.exact {
+		if got["state"] != c.state || got["trine_state"] != c.exact || c.state == "running" && got["blocked_status"] != c.exact ||
+			(got["reason"] != nil) != c.status.Blocked {
 			t.Errorf("got %v, want state %s and trine_state %s", got, c.state, c.exact)
 		}
 	}
