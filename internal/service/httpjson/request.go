@@ -20,8 +20,8 @@ func Decode(body io.Reader, v any) error {
 	d.DisallowUnknownFields()
 	d.UseNumber()
 	err := d.Decode(v)
-	if err == nil && d.More() {
-		err = fmt.Errorf("invalid JSON: unexpected text after byte %d", d.InputOffset())
+	if end := d.InputOffset(); err == nil && d.Decode(new(json.RawMessage)) != io.EOF {
+		err = fmt.Errorf("invalid JSON: unexpected text after byte %d", end)
 	}
 	var syntax *json.SyntaxError
 	var mismatch *json.UnmarshalTypeError
