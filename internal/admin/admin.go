@@ -72,7 +72,8 @@ type Admin struct {
 	synced    atomic.Bool            // see checkQuorum
 
 	replicaSubjects  replicas.Registry
-	listenerSettings func() *ListenerSettings // see SetListeners
+	certificates     func() []health.Certificate // see SetCertificates
+	listenerSettings func() *ListenerSettings    // see SetListeners
 
 	removed       context.Context // ends with ReportRemoval
 	reportRemoval context.CancelFunc
@@ -148,7 +149,7 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 		links: a.links, sessions: login.NewSessions(g, c.Cluster(), a.log)}
 	s.health = health.NewChecker(health.Options{Core: c, Nodes: nodes, Links: a.links, Survey: s.survey, DiskSpace: a.room,
 		EventLoops: a.loops, Tier: a.tier, Backends: g.BackendStatuses, Scanner: a.scanner, DefaultPassword: g.ExposesDefaultPassword,
-		Subjects: &a.replicaSubjects})
+		Subjects: &a.replicaSubjects, Certificates: a.certificates})
 	s.survey.Messages.Account = a.bulk.Account
 	a.recordHistory(s.survey)
 	s.survey.SetShares(s.shared)

@@ -17,6 +17,9 @@ func (a *Admin) SetEventLoops(n int) { a.loops = n }
 // SetTier sets the source of this node's status of tiered storage. Call it before Begin.
 func (a *Admin) SetTier(status func() tier.Status) { a.tier = status }
 
+// SetCertificates sets the source of the certificates that this node uses, which must not block. Call it before Begin.
+func (a *Admin) SetCertificates(list func() []health.Certificate) { a.certificates = list }
+
 type nodesQuery struct {
 	All   bool `query:"all" doc:"include removed nodes"`
 	Brief bool `query:"brief" empty:"ok" doc:"ask no other node, and omit disk space, event loops and lag"`

@@ -20,6 +20,7 @@ import (
 
 	"trine/internal/admin"
 	"trine/internal/admin/console"
+	"trine/internal/admin/health"
 	"trine/internal/cli/term"
 	"trine/internal/core"
 	"trine/internal/core/shard"
@@ -346,6 +347,10 @@ func (s *server) startAdmin() {
 	dir := s.config.Data
 	s.admin.Disk(func() (total, free int64) { return diskRoom(dir) })
 	s.admin.SetTier(s.tier.Status)
+	if loaded := s.config.TLS.loaded; loaded != nil {
+		files := *loaded // all listeners are open by now
+		s.admin.SetCertificates(func() []health.Certificate { return certificatesInUse(files) })
+	}
 	s.admin.SetEventLoops(s.node.EventLoops())
 	s.admin.SaveHistory(filepath.Join(dir, "history"))
 	s.admin.SetLoopCheck(s.node.Turn)

@@ -10,9 +10,13 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"trine/internal/admin/health"
+	"trine/internal/core"
 	"trine/internal/util/textfile"
 )
 
@@ -26,6 +30,8 @@ type reloader interface {
 	reload() (use func(), err error)
 	// poll applies a change of the files, or logs why it cannot.
 	poll()
+	// inUse describes the content that is in use, or returns nil before the first load. It does not block.
+	inUse() *health.Certificate
 }
 
 // watchTLSFiles polls the files until ctx ends.
@@ -54,7 +60,7 @@ func (t *tlsConfig) keyPair(log *slog.Logger) *tlsFiles[*tls.Certificate] {
 			pair, err := tls.X509KeyPair(content[0], content[1])
 			return &pair, err
 		})
-		t.pair.checkDates = checkChainDates
+		t.pair.checkDates, t.pair.use, t.pair.limiting = checkChainDates, "tls-cert", firstToExpire
 	}
 	return t.pair
 }
@@ -73,7 +79,7 @@ func (t *tlsConfig) caPool(flag, file string, log *slog.Logger) *tlsFiles[*x509.
 		}
 		return pool, t.separate()
 	})
-	files.checkDates = checkCADates
+	files.checkDates, files.use, files.limiting = checkCADates, strings.TrimPrefix(flag, "--"), lastToExpire
 	return files
 }
 
@@ -103,6 +109,26 @@ func checkCADates(all []*x509.Certificate, now time.Time) error {
 		return nil
 	}
 	return checkDates(all[0], now)
+}
+
+func byExpiry(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
+
+// firstToExpire returns the certificate whose expiry makes checkChainDates fail.
+func firstToExpire(chain []*x509.Certificate) *x509.Certificate {
+	return slices.MinFunc(chain[:min(2, len(chain))], byExpiry)
+}
+
+// lastToExpire returns the CA whose expiry makes checkCADates fail.
+func lastToExpire(all []*x509.Certificate) *x509.Certificate { return slices.MaxFunc(all, byExpiry) }
+
+// certificatesInUse describes all loaded files, each of them once.
+func certificatesInUse(loaded []reloader) (all []health.Certificate) {
+	for _, files := range loaded {
+		if c := files.inUse(); c != nil && !slices.ContainsFunc(all, func(other health.Certificate) bool { return other.Use == c.Use }) {
+			all = append(all, *c)
+		}
+	}
+	return all
 }
 
 // certificates reads the certificates in the file that flag specifies.
@@ -154,7 +180,10 @@ type tlsFiles[T any] struct {
 	log     *slog.Logger
 	query   fileQuery[loadResult[T]]
 
-	checkDates func([]*x509.Certificate, time.Time) error // for the certificates in the first file
+	checkDates func([]*x509.Certificate, time.Time) error  // for the certificates in the first file
+	limiting   func([]*x509.Certificate) *x509.Certificate // selects the one among them that ends their validity
+	use        string                                      // see health.Certificate
+	described  atomic.Pointer[health.Certificate]
 	now        func() time.Time
 
 	mu      sync.Mutex // guards the fields below
@@ -182,6 +211,8 @@ func (f *tlsFiles[T]) get() (T, error) {
 	r := f.query.get(f.refresh)
 	return r.value, r.err
 }
+
+func (f *tlsFiles[T]) inUse() *health.Certificate { return f.described.Load() }
 
 func (f *tlsFiles[T]) poll() { _, _ = f.get() } // refresh logs the error
 
@@ -256,6 +287,13 @@ func (f *tlsFiles[T]) store(value T, content [][]byte) {
 		f.log.Info("reloaded TLS certificate", attrs...)
 		if err := f.checkValidity(content); err != nil {
 			f.log.Warn("TLS certificate is outside its validity period", "file", f.names[0], "err", err)
+		}
+	}
+	if !slices.EqualFunc(content, f.content, bytes.Equal) {
+		if all, err := parseCertificates(content[0]); err == nil {
+			c := f.limiting(all)
+			f.described.Store(&health.Certificate{File: f.names[0], Use: f.use,
+				Issued: core.Stamp(c.NotBefore.UnixMilli()), Expires: core.Stamp(c.NotAfter.UnixMilli())})
 		}
 	}
 	f.value, f.content, f.logged = value, content, ""

@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"maps"
 	"net/url"
 	"slices"
 
@@ -32,7 +33,8 @@ type Options struct {
 	Backends func() []auth.BackendStatus
 	Scanner  Scanner // if nil, Core is asked about each stream, which is much slower
 
-	DefaultPassword func() bool // see auth.Gate.ExposesDefaultPassword; nil if unknown
+	Certificates    func() []Certificate // nil without TLS
+	DefaultPassword func() bool          // see auth.Gate.ExposesDefaultPassword; nil if unknown
 
 	Subjects *replicas.Registry // may be nil
 }
@@ -58,6 +60,7 @@ type Checker struct {
 	backends   func() []auth.BackendStatus
 	scanner    Scanner
 
+	certificates    func() []Certificate
 	defaultPassword func() bool
 	subjects        *replicas.Registry
 
@@ -75,7 +78,8 @@ type Checker struct {
 func NewChecker(o Options) *Checker {
 	c := &Checker{core: o.Core, nodes: o.Nodes, links: o.Links, diskSpace: o.DiskSpace, eventLoops: o.EventLoops,
 		survey: o.Survey, tier: o.Tier, backends: o.Backends, scanner: o.Scanner, defaultPassword: o.DefaultPassword, subjects: o.Subjects,
-		initialSync: initialSync{graceStart: uptime.Now(), synced: map[core.StreamID]bool{}}}
+		certificates: o.Certificates,
+		initialSync:  initialSync{graceStart: uptime.Now(), synced: map[core.StreamID]bool{}}}
 	c.transfers.watch(c.core.Cluster())
 	c.parts.Ask, c.disks.Ask = c.askParts(url.Values{}), c.askParts(url.Values{"replicas": {"0"}})
 	c.progress.Ask = func(ctx context.Context) (*told, error) {
@@ -86,6 +90,7 @@ func NewChecker(o Options) *Checker {
 	}
 	c.summary.For, c.summary.Ask = progressAge, func(ctx context.Context) (*Report, error) {
 		statuses, tiers := c.startLinkStatuses(ctx), c.startTierFacts(ctx)
+		details := startParts(ctx, &c.disks)
 		said := c.leaders(ctx)
 		h, _ := c.assess(said, 1, 0)
 		if h.electsByOffsets() {
@@ -93,7 +98,7 @@ func NewChecker(o Options) *Checker {
 		}
 		c.addTier(ctx, h, said, tiers(), 1)
 		h.addLinks(statuses())
-		c.addDefaultPassword(h, nil)
+		c.addParts(h, details())
 		return h, ctx.Err()
 	}
 	return c
@@ -128,11 +133,20 @@ func (c *Checker) Check(ctx context.Context, names, listUpTo int) (*Report, []St
 	c.addTier(ctx, h, said, facts, names)
 	h.addLinks(statuses())
 	parts := details()
-	c.addDefaultPassword(h, parts)
+	c.addParts(h, parts)
 	for i := range h.Nodes {
 		h.Nodes[i].takeRoom(parts)
 	}
 	return h, all
+}
+
+// addParts adds what each node knows only about itself. parts can be nil, and its entry for this node can be outdated.
+func (c *Checker) addParts(h *Report, parts map[core.NodeID]NodePart) {
+	current := map[core.NodeID]NodePart{}
+	maps.Copy(current, parts)
+	current[h.Asked] = c.settingsPart()
+	h.addDefaultPassword(current)
+	h.addCertificates(current)
 }
 
 // anyOutOfSync reports whether the metadata shows a running node with a replica that is not in sync.
@@ -166,7 +180,7 @@ func (c *Checker) StartSummary() func(ctx context.Context, hasQuorum bool) *Repo
 		h, _ := c.assess(said, 1, 0)
 		c.addTier(ctx, h, said, &tierFacts{streams: c.core.Streams().List("")}, 1)
 		h.addLinks(c.storedLinks())
-		c.addDefaultPassword(h, nil)
+		c.addParts(h, nil)
 		return h
 	}
 }
@@ -190,6 +204,8 @@ func (c *Checker) assess(said *told, names, listUpTo int) (h *Report, all []Stre
 		h.Warnings = append(h.Warnings, Warning{Kind: w.Kind, Text: w.Text})
 	}
 	h.addAdvertisedPorts(cluster, nodes)
+	h.Warnings = append(h.Warnings, listenerWarnings(nodes)...)
+	h.addBackup(monitor.LastBackup(cluster))
 	h.Suggestion = c.suggestReplicas(nodes, found)
 	h.RecentLoss = recentLoss(c.core, h.At)
 	return h, all

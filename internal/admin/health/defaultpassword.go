@@ -12,18 +12,11 @@ import (
 // it does not change the verdict: this is the container image's default, and health checks must pass with it.
 const DefaultPasswordWarning = "default_password"
 
-func (c *Checker) exposesDefaultPassword() bool {
-	return c.defaultPassword != nil && c.defaultPassword()
-}
-
-// addDefaultPassword warns if this node, or one of those in parts, accepts the default password from the network.
-func (c *Checker) addDefaultPassword(h *Report, parts map[core.NodeID]NodePart) {
+// addDefaultPassword warns if one of the nodes in parts accepts the default password from the network.
+func (h *Report) addDefaultPassword(parts map[core.NodeID]NodePart) {
 	var exposed []core.NodeID
-	if c.exposesDefaultPassword() {
-		exposed = append(exposed, h.Asked)
-	}
 	for id, part := range parts {
-		if id != h.Asked && part.DefaultPassword {
+		if part.DefaultPassword {
 			exposed = append(exposed, id)
 		}
 	}

@@ -3,6 +3,7 @@ package health
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,10 +16,12 @@ import (
 	"trine/internal/front/interop/sharing"
 	"trine/internal/util/background"
 	"trine/internal/util/prom"
+	"trine/internal/util/uptime"
 )
 
 // Metrics returns the metrics about the cluster's health. It takes at most StatusWait.
 func (c *Checker) Metrics(ctx context.Context) metrics.Health {
+	deadline, summary := uptime.Now().Add(StatusWait(len(c.core.Streams().List("")))), c.StartSummary()
 	said, self := c.leaders(ctx), c.core.Self().Node
 	nodes, streams := c.heard(said), c.core.Streams().List("")
 	o := said.outlook(nodes)
@@ -35,7 +38,28 @@ func (c *Checker) Metrics(ctx context.Context) metrics.Health {
 	if o.Majority() { // otherwise every forecast is unknown
 		countZones(&h, o, streams, said)
 	}
+	ctx, cancel := context.WithTimeout(ctx, uptime.Until(deadline))
+	defer cancel()
+	countReasons(&h, summary(ctx, o.Majority()))
+	for _, certificate := range c.settingsPart().Certificates {
+		addSample(&h.Certificates, int(certificate.Expires/1000), "use", certificate.Use)
+	}
 	return h
+}
+
+// countReasons exports every reason and warning of a report, so that a new check needs no new metric or alert.
+func countReasons(h *metrics.Health, report *Report) {
+	counts := map[[2]string]int{}
+	for _, r := range report.Reasons {
+		counts[[2]string{r.Kind, "reason"}] += r.Count
+	}
+	for _, w := range report.Warnings {
+		counts[[2]string{w.Kind, "warning"}] += max(w.Count, 1)
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(counts), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
+		addSample(&h.Findings, counts[key], "kind", key[0], "type", key[1])
+	}
+	h.Verdict, h.LastBackup = slices.Index([]string{OK, Degraded, Critical}, report.Verdict), int(report.LastBackup/1000)
 }
 
 func addSample(to *[]metrics.Sample, v int, labels ...string) {

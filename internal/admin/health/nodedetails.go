@@ -65,7 +65,8 @@ type NodePart struct {
 	EventLoops int                   `json:"event_loops,omitempty"`
 	Behind     map[string]CatchingUp `json:"behind"` // by the disk that they are on
 
-	DefaultPassword bool `json:"default_password,omitempty"` // it is accepted from the network
+	DefaultPassword bool          `json:"default_password,omitempty"` // it is accepted from the network
+	Certificates    []Certificate `json:"certificates,omitempty"`
 }
 
 // NodePartPath is where nodes ask each other for a NodePart.
@@ -77,12 +78,21 @@ const detailsWait = 500 * time.Millisecond
 // LocalPart returns this node's response to a request for NodePartPath. The parameter replicas=0 omits Behind, which
 // requires a survey of every stream that the node leads.
 func (c *Checker) LocalPart(ctx context.Context, q url.Values) NodePart {
-	p := NodePart{EventLoops: c.eventLoops, DefaultPassword: c.exposesDefaultPassword()}
+	p := c.settingsPart()
 	if q.Get("replicas") != "0" {
 		p.Behind = c.lagging(ctx)
 	}
 	if c.diskSpace != nil {
 		p.DiskTotal, p.DiskFree = c.diskSpace()
+	}
+	return p
+}
+
+// settingsPart returns the fields of this node's NodePart that need no I/O.
+func (c *Checker) settingsPart() NodePart {
+	p := NodePart{EventLoops: c.eventLoops, DefaultPassword: c.defaultPassword != nil && c.defaultPassword()}
+	if c.certificates != nil {
+		p.Certificates = c.certificates()
 	}
 	return p
 }

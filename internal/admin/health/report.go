@@ -24,6 +24,7 @@ type Report struct {
 	Next    []string     `json:"next"` // steps for an operator
 	Streams []Stream     `json:"streams,omitempty"`
 
+	LastBackup     core.Stamp     `json:"last_backup,omitempty"` // the start of the last complete one
 	FailureTimeout FailureTimeout `json:"failure_timeout,omitzero"`
 	Repairs        []Repair       `json:"repairs,omitempty"` // of nodes that are down
 

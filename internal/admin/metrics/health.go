@@ -21,6 +21,11 @@ type Health struct {
 	TimeInDoubt  int
 
 	Repairs Repairs
+
+	Verdict      int      // 0 is OK, 1 degraded and 2 critical
+	Findings     []Sample // kind, type
+	Certificates []Sample // use
+	LastBackup   int      // in Unix seconds
 }
 
 // Sample is one series of a gauge. Labels is a result of prom.Labels.
@@ -68,5 +73,9 @@ func (h *Health) AddTo(p *prom.Page) {
 	gauges("trine_zone_metadata_at_risk", "Whether the cluster metadata would lose quorum if the zone failed (1) or not (0).", h.ZoneMetadata...)
 	gauges("trine_auth_backend_available", "Whether this node can use the authentication backend (1) or not (0).", h.AuthBackends...)
 	gauges("trine_auth_groups_missing", "Number of groups with deny rules that the authentication backend cannot find.", h.AuthGroups...)
+	gauge("trine_status", "The verdict of trine status on this node: 0 is OK, 1 is degraded, and 2 is critical.", h.Verdict)
+	gauges("trine_status_findings", "Number of objects to which a reason or warning of trine status applies.", h.Findings...)
+	gauges("trine_certificate_expiry_timestamp_seconds", "Time at which a certificate or CA of this node expires.", h.Certificates...)
+	gauge("trine_last_backup_timestamp_seconds", "Start of the last complete backup, or 0 if none was recorded.", h.LastBackup)
 	h.Repairs.addTo(p)
 }

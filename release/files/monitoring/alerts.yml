@@ -19,6 +19,35 @@ groups:
         annotations:
           summary: "No node in the cluster is reporting metrics"
           description: "All nodes are down, or service discovery no longer lists them."
+      # These rules cover every reason and warning of 'trine status'. The rules below them give details for some.
+      - alert: TrineStatusCritical
+        expr: max by (job, namespace) (trine_status) == 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The status of the cluster is critical"
+          description: "Run 'trine status' to see the reasons and the next steps."
+      - alert: TrineStatusDegraded
+        expr: max by (job, namespace) (trine_status) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The status of the cluster has not been OK for 15 minutes"
+          description: "Run 'trine status' to see the reasons and the next steps."
+      - alert: TrineClientsLockedOut
+        expr: group by (job, namespace, kind) (trine_status_findings{type="reason", kind=~"advertised_port|certificate_expired"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients cannot connect ({{ $labels.kind }})"
+          description: "The load balancer does not answer, or a certificate has expired. Run 'trine status' to see which."
+      - alert: TrineStatusWarning
+        expr: group by (job, namespace, kind) (trine_status_findings{type="warning", kind!="advertised_port"})
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "The status of the cluster has the warning {{ $labels.kind }}"
+          description: "Run 'trine status' to see the warning and its remedy."
       - alert: TrineNodeAway
         expr: max by (job, namespace) (trine_nodes - trine_nodes_alive) > 0
         for: 1m

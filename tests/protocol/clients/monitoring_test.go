@@ -128,6 +128,9 @@ var metric = regexp.MustCompile(`\btrine_[a-z_]+`)
 // zoneMetrics exist only in clusters with several zones. TestMetricsReportZonesAndCauses in admin checks them.
 var zoneMetrics = []string{"trine_zone_streams_at_risk", "trine_zone_metadata_at_risk"}
 
+// findingsMetric exists only while the status has a reason or a warning. TestEveryFindingIsExported in admin/health checks it.
+const findingsMetric = "trine_status_findings"
+
 // linkMetrics is the prefix of the metrics that exist only with a link. TestAlertRulesUseExportedMetrics in service/links
 // checks them.
 const linkMetrics = "trine_link_"
@@ -160,7 +163,7 @@ func (p prometheus) knowsRules(t *testing.T) {
 			t.Errorf("alert %s is %s: %s", r.Name, r.Health, r.LastError)
 		}
 		for _, name := range metric.FindAllString(r.Query, -1) {
-			if p.values(t, name) == 0 && !slices.Contains(zoneMetrics, name) && !strings.HasPrefix(name, linkMetrics) &&
+			if p.values(t, name) == 0 && name != findingsMetric && !slices.Contains(zoneMetrics, name) && !strings.HasPrefix(name, linkMetrics) &&
 				!strings.HasPrefix(name, tierMetrics) && !strings.HasPrefix(name, backendMetrics) {
 				t.Errorf("alert %s asks for %s, which no node has", r.Name, name)
 			}

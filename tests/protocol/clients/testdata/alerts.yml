@@ -249,3 +249,29 @@ tests:
     promql_expr_test:
       - {expr: 'count(ALERTS{alertname="TrineHandlerPanicked"})', eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
       - {expr: 'count(ALERTS) or vector(0)', eval_time: 30m, exp_samples: [{labels: '{}', value: 0}]}
+  - name: a rolling restart pages nobody
+    interval: 30s
+    input_series:
+      - {series: 'trine_status{job="trine",instance="a"}', values: '0x4 stale 2 1x3 0x2 1x3 0x2 1x3 0x20'}
+      - {series: 'trine_status_findings{job="trine",instance="b",kind="listeners_differ",type="warning"}', values: '_x5 1x15 stale'}
+    promql_expr_test:
+      - {expr: 'count(max_over_time(ALERTS{alertstate="firing"}[20m])) or vector(0)', eval_time: 20m, exp_samples: [{labels: '{}', value: 0}]}
+  - name: any reason and any warning raises an alert
+    interval: 30s
+    input_series:
+      - {series: 'trine_status{job="trine",instance="a"}', values: '1x20 2x10 1x40'}
+      - {series: 'trine_status_findings{job="trine",instance="a",kind="certificate_expired",type="reason"}', values: '1x70'}
+      - {series: 'trine_status_findings{job="trine",instance="a",kind="of_a_later_release",type="warning"}', values: '1x70'}
+    promql_expr_test:
+      - expr: 'group by (alertname, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="TrineClientsLockedOut",severity="critical"}', value: 1}]
+      - expr: 'group by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="TrineClientsLockedOut"}', value: 1}
+          - {labels: '{alertname="TrineStatusCritical"}', value: 1}
+          - {labels: '{alertname="TrineStatusDegraded"}', value: 1}
+      - expr: 'group by (kind) (ALERTS{alertname="TrineStatusWarning",alertstate="firing"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{kind="of_a_later_release"}', value: 1}]
