@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -70,11 +71,9 @@ func TestRestoreOfDirectoryDoesNotPreferIncompleteBackup(t *testing.T) {
 }
 
 func TestBackupSelectionWarnsAboutUnmatchedNames(t *testing.T) {
-	warnings := captureBackupWarnings(t)
 	only := chosen{topics: []string{"kafka/clicks", "klicks"}, queues: []string{"ord*", "clicks"}}
-	only.warnUnmatched(backup.Summarize(&archive.Contents{Streams: []archive.Held{{Name: "amqp/q/%2F/orders"}, {Name: "kafka/clicks/0"}}}))
-	const want = "trine: warning: the backup has no topic klicks\ntrine: warning: the backup has no queue clicks\n"
-	if got := warnings.String(); got != want {
+	got := only.choice().Unmatched(backup.Summarize(&archive.Contents{Streams: []archive.Held{{Name: "amqp/q/%2F/orders"}, {Name: "kafka/clicks/0"}}}))
+	if want := []string{"the backup has no topic klicks", "the backup has no queue clicks"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -182,6 +182,10 @@ func (c *commands) deleteOffline(ch *remote.Changer, offlineFor time.Duration, a
 		}
 		requests = append(requests, r)
 	}
+	if len(requests) == 0 && !ch.JSON {
+		term.Printf("No MQTT sessions have been offline for %v.\n", offlineFor)
+		return nil
+	}
 	return ch.Run(func(w io.Writer) { fmt.Fprintf(w, "Deleted %s.\n", term.Count(deleted, "session")) }, requests...)
 }
 
