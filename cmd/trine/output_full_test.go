@@ -57,7 +57,7 @@ func TestNoCommandPrintsControlCharacters(t *testing.T) {
 			variants = append(variants, []string{"--json"})
 		}
 		for _, more := range variants {
-			if path[0] == "backup" && slices.Contains(more, name) {
+			if (path[0] == "backup" || path[0] == "definitions") && slices.Contains(more, name) {
 				continue // the argument is a local file, which clients do not name
 			}
 			out, _ := p.command(slices.Concat(path, more)...) // most of them fail
