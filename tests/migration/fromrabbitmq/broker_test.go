@@ -112,6 +112,9 @@ func (s site) await(want ...string) (status links.Status) {
 }
 
 func (s site) command(verb string, args object) (result links.CutoverResult, err error) {
+	if args == nil {
+		args = object{}
+	}
 	err = s.api("POST", "trine/v1/links/VHOST/"+verb, args, &result)
 	return result, err
 }

@@ -36,7 +36,8 @@ func withoutStatistics(from site, state *atomic.Value) string {
 
 // editStatistics returns the URL of a proxy for the source's management API, which calls edit for each listed queue.
 func editStatistics(from site, edit func(queue object)) string {
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: from.host + ":15672"})
+	// Unlike NewSingleHostReverseProxy, this adds no X-Forwarded-For, with which guest cannot log in.
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: from.host + ":15672"}) }}
 	proxy.ModifyResponse = func(r *http.Response) error {
 		if !strings.HasPrefix(r.Request.URL.Path, "/api/queues/") {
 			return nil

@@ -136,9 +136,16 @@ func (t *txn) grant(mode Mode, p Permission) error {
 	}
 	after := auth.Permission{Configure: *cmp.Or(p.Configure, &before.Configure), Write: *cmp.Or(p.Write, &before.Write),
 		Read: *cmp.Or(p.Read, &before.Read)}
-	change, err := auth.Permit(p.User, p.VHost, after)
-	if err != nil {
-		return invalid(err)
+	if exists && after == before && t.Origin != Request { // every node would compile it again
+		return nil
+	}
+	grant := auth.Grant{User: p.User, Tenant: p.VHost, Permission: after}
+	change, checked := t.permits[grant]
+	if !checked {
+		if change, err = auth.Permit(p.User, p.VHost, after); err != nil {
+			return invalid(err)
+		}
+		put(&t.permits, grant, change)
 	}
 	if mode != Replace || p.Previous != nil {
 		t.known.DependOnPermission(t.tx, change.Key)

@@ -115,7 +115,8 @@ type Session struct {
 	SkipCounts bool
 
 	planned   planned
-	tolerance func(core.Policy) int // see survives
+	permits   map[auth.Grant]core.Change // saves compiling the patterns of a plan again
+	tolerance func(core.Policy) int      // see survives
 }
 
 // Fork returns a session in which changes of policies can be tried without affecting s.

@@ -1,6 +1,7 @@
 package operations
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/rand"
 	"encoding/base64"
@@ -108,7 +109,8 @@ func PutUsers(s *Session, mode Mode, users ...User) (*Op, error) {
 		if newPassword {
 			u.describePassword(&c)
 		}
-		if !t.describe(c) {
+		unchanged := exists && len(c.Fields) == 0 && bytes.Equal(before.Hash.Salted, after.Hash.Salted)
+		if !t.describe(c) || unchanged && s.Origin != Request {
 			return nil
 		}
 		var change core.Change
