@@ -52,15 +52,6 @@ type User struct {
 	From socket.Info
 }
 
-// Publishing is a message to be published.
-type Publishing struct {
-	Partition  *int
-	Key        []byte // nil: none
-	Headers    map[string]any
-	Properties map[string]any // AMQP's
-	Body       []byte
-}
-
 // Place is the position of a published message.
 type Place struct {
 	Partition int          `json:"partition"`
