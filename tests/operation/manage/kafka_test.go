@@ -182,7 +182,7 @@ func TestAShareGroupIsDescribedResetAndDeleted(t *testing.T) {
 	await(t, 2, `^kafka +workers +stable +1 +2 .* share +jobs$`, "group", "list")
 	await(t, 3, `^kafka share group workers: stable, 1 member(?s:.*)START OFFSET .* IN FLIGHT.*\njobs +0 +1 +3 +2 +2 `, "group", "describe", group)
 	refused(t, 1, "active member", "group", "reset", group, "--to", "first")
-	refused(t, 1, "active members", "group", "delete", group)
+	refused(t, 1, "1 active member", "group", "delete", group)
 	worker.Close()
 
 	await(t, 1, `: empty, 0 members`, "group", "describe", group)
