@@ -186,10 +186,12 @@ func (o *Operations) alteration(t *topics.Topic, partitions, replicas *int, edit
 		item.Set("partitions", strconv.Itoa(current), strconv.Itoa(*partitions))
 		item.Record.Details["partitions"] = strconv.Itoa(*partitions)
 	}
-	if current, _ := t.ReplicationFactor(); replicas != nil && *replicas != current {
+	if current, explicit := t.ReplicationFactor(); replicas != nil && (*replicas != current || !explicit) {
 		from := strconv.Itoa(current)
 		if current == 0 {
 			from = "mixed"
+		} else if !explicit {
+			from += " (the default)"
 		}
 		item.Set("replicas", from, strconv.Itoa(*replicas))
 		item.Record.Details["replication_factor"] = strconv.Itoa(*replicas)

@@ -59,6 +59,10 @@ func TestAlterationIsPlannedAndAppliedAsAWhole(t *testing.T) {
 		`{"kafka_topics":[{"name":"clicks","partitions":3,"replicas":3,"settings":{"min.insync.replicas":"2"}}]}`)
 	authtest.Equal(t, "changes of a repetition", len(authtest.Must(o.Alter(t.Context(), "clicks", change)).Plan().Changes), 0)
 
+	c.Apply(`{"kafka_topics": [{"name": "pinned"}]}`)
+	pin := c.Apply(`{"kafka_topics": [{"name": "pinned", "replicas": 1}]}`)
+	authtest.Equal(t, "fields of a factor that was the default", fmt.Sprint(pin.Changes[0].Fields), "[{replicas 1 (the default) 1}]")
+
 	c.Apply(`{"kafka_topics": [{"name": "views", "partitions": 2, "replicas": 3}]}`)
 	lowered := authtest.Must(o.Alter(t.Context(), "views", Properties{Copies: new(1)})).Plan()
 	authtest.Equal(t, "deleted replicas", lowered.Replicas, 4)

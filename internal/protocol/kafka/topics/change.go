@@ -119,9 +119,10 @@ func (m *Manager) PlanAlteration(tx *front.Tx, a Alteration) (map[string]string,
 	return configs, nil
 }
 
-// withReplicas merges a new replication factor into the changes that give t its settings.
+// withReplicas merges a replication factor into the changes that give t its settings. The topic then no longer follows the
+// cluster's default.
 func (m *Manager) withReplicas(changes []core.Change, t *Topic, factor int) ([]core.Change, error) {
-	if current, _ := t.ReplicationFactor(); current == factor {
+	if current, explicit := t.ReplicationFactor(); current == factor && explicit {
 		return changes, nil
 	}
 	if t.Shared != nil {
@@ -137,7 +138,7 @@ func (m *Manager) withReplicas(changes []core.Change, t *Topic, factor int) ([]c
 	}
 	for _, p := range t.Partitions {
 		s := p.Stream.Load()
-		if s == nil || s.Policy.Copies == factor {
+		if s == nil || s.Policy.Copies == factor && hasExplicitReplicas(s) {
 			continue
 		}
 		alter, altered := planned[s.Name], *s

@@ -27,18 +27,20 @@ func hasExplicitReplicas(s *core.Stream) bool {
 }
 
 // ReplicationFactor returns the replication factor of the topic's partitions, or 0 if they differ. It also reports whether
-// a client or an operator has specified it.
+// all of them keep it when the cluster's default changes.
 func (t *Topic) ReplicationFactor() (factor int, explicit bool) {
+	explicit = true
 	for _, p := range t.Partitions {
-		switch s := p.Stream.Load(); {
-		case s == nil:
-		case factor == 0:
-			factor, explicit = s.Policy.Copies, hasExplicitReplicas(s)
-		case factor != s.Policy.Copies:
+		s := p.Stream.Load()
+		if s == nil {
+			continue
+		}
+		if factor != 0 && factor != s.Policy.Copies {
 			return 0, false
 		}
+		factor, explicit = s.Policy.Copies, explicit && (t.Internal() || hasExplicitReplicas(s))
 	}
-	return factor, explicit
+	return factor, explicit && factor != 0
 }
 
 // MinReplicas returns the configured minimum for the replication factor of a new topic, or 0.
