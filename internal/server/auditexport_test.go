@@ -41,11 +41,10 @@ func testImportIsAudited(t *testing.T, n, _ *auditedNode) {
 	n.request("guest", "POST", "/api/definitions", definitions)
 	n.expect(t, `guest success definitions.import  changes="0"`)
 
-	// The import fails after it has changed the user.
+	// A refused import does not change the user.
 	n.request("guest", "POST", "/api/definitions", `{"users":[{"name":"eve","password_hash":"","tags":""}],
 		"permissions":[{"user":"absent","vhost":"/","configure":"","write":"","read":""}]}`)
-	n.expect(t, `guest failure definitions.import  changes="1"; users="eve"`,
-		`guest success user.set eve password="removed"; previous_tags="administrator"; tags=""`)
+	n.expect(t, `guest failure definitions.import  changes="0"`)
 }
 
 func testDownloadsAndLoginsAreAudited(t *testing.T, n, _ *auditedNode) {
