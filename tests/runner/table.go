@@ -125,7 +125,7 @@ var (
 )
 
 const (
-	clientPrograms = `tests/install tests/protocol/clients/java tests/protocol/clients/node tests/protocol/clients/python
+	clientPrograms = `tests/install tests/operation/api/requirements.txt tests/protocol/clients/java tests/protocol/clients/node tests/protocol/clients/python
 		tests/protocol/clients/rust`
 	sequences   = `./tests/sequences/... ./tests/protocol/amqp10conformance ./tests/protocol/mqttconformance `
 	upgrade     = `TestNodesAreUpgradedOneByOneUnderLoad`

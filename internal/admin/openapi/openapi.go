@@ -30,11 +30,14 @@ var (
 	packagePath = regexp.MustCompile(`trine/internal/|\w+/`)
 )
 
-type builder struct{ inputs, outputs huma.Registry }
+type builder struct {
+	inputs, outputs huma.Registry
+	changes         map[reflect.Type]bool // the bodies of changes
+}
 
 // Describe returns the OpenAPI 3.1 description of the routes.
 func Describe(routes []httpjson.Route, release string) *huma.OpenAPI {
-	b := builder{newRegistry(inputSuffix), newRegistry("")}
+	b := builder{newRegistry(inputSuffix), newRegistry(""), map[reflect.Type]bool{}}
 	api := &huma.OpenAPI{OpenAPI: "3.1.0",
 		Info:     &huma.Info{Title: "Trine", Version: release, Description: "Times are in milliseconds since the Unix epoch."},
 		Security: []map[string][]string{{"password": {}}, {"token": {}}},
@@ -53,6 +56,9 @@ func Describe(routes []httpjson.Route, release string) *huma.OpenAPI {
 		for _, f := range httpjson.Parameters(b.inputs.TypeFromRef(schemaPrefix+name), "json") {
 			if f.Tag.Get("required") == "true" {
 				s.Required = append(s.Required, httpjson.NameOf(f, "json"))
+			}
+			if b.changes[b.inputs.TypeFromRef(schemaPrefix+name)] {
+				refuseEmpty(s.Properties[httpjson.NameOf(f, "json")], f)
 			}
 		}
 		b.outputs.Map()[name] = s
@@ -119,6 +125,7 @@ func (b builder) operation(r *httpjson.Route) *huma.Operation {
 	if !r.Changes {
 		return op
 	}
+	b.changes[r.Body] = true
 	op.Parameters = append(op.Parameters, b.parameters(reflect.TypeFor[httpjson.Planning]())...)
 	plan := &huma.Response{Description: "The plan of a dry run.", Content: content(b.outputs, reflect.TypeFor[operation.Plan]())}
 	if result := op.Responses["200"]; result != nil {
@@ -139,12 +146,17 @@ func (b builder) parameters(query reflect.Type) (all []*huma.Param) {
 		p := &huma.Param{Name: httpjson.NameOf(f, "query"), In: "query", Required: f.Tag.Get("required") == "true",
 			Description: s.Description, Schema: s}
 		s.Description, s.Nullable = "", false
-		if value := cmp.Or(s.Items, s); value.Type == huma.TypeString && value.Enum == nil && f.Tag.Get("empty") != "ok" {
-			value.MinLength = new(1)
-		}
+		refuseEmpty(s, f)
 		all = append(all, p)
 	}
 	return all
+}
+
+// refuseEmpty states the rule for empty text in the schema of a parameter, or of a field of a change.
+func refuseEmpty(s *huma.Schema, f reflect.StructField) {
+	if value := cmp.Or(s.Items, s); value.Type == huma.TypeString && value.Enum == nil && f.Tag.Get("empty") != "ok" {
+		value.MinLength = new(1)
+	}
 }
 
 func content(registry huma.Registry, t reflect.Type) map[string]*huma.MediaType {
@@ -154,5 +166,7 @@ func content(registry huma.Registry, t reflect.Type) map[string]*huma.MediaType 
 	case binaryType:
 		return map[string]*huma.MediaType{"*/*": {}}
 	}
-	return map[string]*huma.MediaType{"application/json": {Schema: registry.Schema(t, true, "Body")}}
+	s := registry.Schema(t, true, "Body")
+	s.Nullable = false // a whole body is never null
+	return map[string]*huma.MediaType{"application/json": {Schema: s}}
 }

@@ -31,7 +31,7 @@ func Read(r io.Reader, keys ...string) (Object, error) {
 		d := json.NewDecoder(strings.NewReader(text))
 		d.UseNumber()
 		var v any
-		if d.Decode(&v) != nil {
+		if d.Decode(&v) != nil || d.InputOffset() < int64(len(text)) {
 			return nil, errNotJSON
 		}
 		switch v := v.(type) {
