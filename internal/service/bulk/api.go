@@ -50,11 +50,11 @@ type Position struct {
 // Seek is the request for the cursors at which to start reading.
 type Seek struct {
 	Partitions  []int     `json:"partitions,omitempty"` // all, if empty
-	From        Position  `json:"from"`
-	Until       *Position `json:"until,omitempty"` // exclusive; the current end, if nil
+	From        Position  `json:"from" doc:"a position, which has offset, from_end or time"`
+	Until       *Position `json:"until,omitempty" doc:"likewise"`
 	Group       string    `json:"group,omitempty"` // its committed offsets override From
 	Uncommitted bool      `json:"uncommitted,omitempty"`
-	Partial     bool      `json:"partial,omitempty"` // an unavailable partition gets a cursor with only an Error
+	Partial     bool      `json:"partial,omitempty" doc:"return an error in the cursor of an unavailable partition, instead of failing"`
 }
 
 // Cursor is a reader's position in one partition. It is valid on every node.

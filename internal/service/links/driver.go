@@ -40,26 +40,26 @@ type Link struct {
 // it does not use.
 type Spec struct {
 	Kind Kind     `json:"kind,omitempty" enum:"standby,kafka,rabbitmq"`
-	From []string `json:"from,omitempty"` // URLs of the source, without credentials
+	From []string `json:"from,omitempty" doc:"URLs of the source, without credentials"`
 
 	User      string `json:"user,omitempty"`
 	Password  string `json:"password,omitempty" empty:"ok"`
-	Mechanism string `json:"mechanism,omitempty"` // SASL
+	Mechanism string `json:"mechanism,omitempty" doc:"the SASL mechanism"`
 
-	CA             string `json:"ca,omitempty"`        // PEM certificates that sign the source's; empty: the system's
-	CertFile       string `json:"cert_file,omitempty"` // a client certificate in --outbound-tls-dir
-	KeyFile        string `json:"key_file,omitempty"`
-	AllowPlaintext bool   `json:"allow_plaintext,omitempty"` // required for a source without TLS that is not loopback
+	CA             string `json:"ca,omitempty" doc:"PEM certificates that sign the source's; the default is the system's"`
+	CertFile       string `json:"cert_file,omitempty" doc:"a client certificate in --outbound-tls-dir"`
+	KeyFile        string `json:"key_file,omitempty" doc:"its private key"`
+	AllowPlaintext bool   `json:"allow_plaintext,omitempty" doc:"required for a source without TLS on another machine"`
 
-	Topics []string `json:"topics,omitempty"` // patterns, as in a backup; none of both selects everything
-	Queues []string `json:"queues,omitempty"`
+	Topics []string `json:"topics,omitempty" doc:"patterns, as in a backup; without topics and queues, everything is copied"`
+	Queues []string `json:"queues,omitempty" doc:"patterns, as in a backup"`
 	VHost  string   `json:"vhost,omitempty"`
 
-	Management string `json:"management,omitempty"` // RabbitMQ: the URL of the management API
+	Management string `json:"management,omitempty" doc:"RabbitMQ: the URL of the management API"`
 
-	Advertise   []string `json:"advertise,omitempty"`    // standby: the URLs at which the primary reaches this cluster
-	AdvertiseCA string   `json:"advertise_ca,omitempty"` // standby: PEM certificates that sign this cluster's
-	ServeReads  bool     `json:"serve_reads,omitempty"`  // standby: accept clients while read-only
+	Advertise   []string `json:"advertise,omitempty" doc:"standby: the URLs at which the primary reaches this cluster"`
+	AdvertiseCA string   `json:"advertise_ca,omitempty" doc:"standby: PEM certificates that sign this cluster's"`
+	ServeReads  bool     `json:"serve_reads,omitempty" doc:"standby: accept clients while read-only"`
 }
 
 // Driver implements one kind of link. Every node has the same drivers.
@@ -151,16 +151,16 @@ type Object struct {
 
 // CutoverArgs are the arguments of the command "cutover".
 type CutoverArgs struct {
-	Topics    []string `json:"topics,omitempty"`  // patterns; none selects all
-	DryRun    bool     `json:"dry_run,omitempty"` // only check, and list the changes on the source
-	Consent   bool     `json:"consent,omitempty"` // the operator agrees to the changes on the source
-	Force     bool     `json:"force,omitempty"`   // proceed although clients remain on the source
-	Abort     bool     `json:"abort,omitempty"`   // undo an unfinished cutover
+	Topics    []string `json:"topics,omitempty" doc:"patterns; the default is all"`
+	DryRun    bool     `json:"dry_run,omitempty" doc:"only check, and list the changes on the source"`
+	Consent   bool     `json:"consent,omitempty" doc:"agree to the changes on the source"`
+	Force     bool     `json:"force,omitempty" doc:"proceed although clients remain on the source"`
+	Abort     bool     `json:"abort,omitempty" doc:"undo an unfinished cutover"`
 	TimeoutMs int64    `json:"timeout_ms,omitempty"`
 
 	// Confirmed is CutoverResult.Planned of the dry run that the operator has seen. Unless it is nil, no other topic
 	// is cut over.
-	Confirmed []string `json:"confirmed,omitzero" empty:"ok"`
+	Confirmed []string `json:"confirmed,omitzero" empty:"ok" doc:"Kafka: the planned topics of a dry run; no others are taken over"`
 }
 
 // CutoverResult is the result of the command "cutover".

@@ -22,20 +22,20 @@ const (
 
 // Query describes a message search. A message must satisfy all conditions that are set.
 type Query struct {
-	Key        *string       `json:"key"`     // the whole key, or one of the keys of a RocketMQ message
-	Headers    []HeaderQuery `json:"headers"` // headers or properties
-	Text       string        `json:"text"`    // part of the body, ignoring case
+	Key        *string       `json:"key" doc:"the exact key"`
+	Headers    []HeaderQuery `json:"headers" doc:"headers or AMQP properties, each a name and optionally a value; a RocketMQ tag is TAGS"`
+	Text       string        `json:"text" doc:"text in the body, ignoring case"`
 	Partition  *int          `json:"partition"`
 	FromOffset core.Offset   `json:"from_offset"`
 	ToOffset   *core.Offset  `json:"to_offset"` // inclusive
 	Since      *core.Stamp   `json:"since"`
-	Until      *core.Stamp   `json:"until"`   // inclusive
-	Settled    bool          `json:"settled"` // include a queue's acknowledged messages that are still stored
+	Until      *core.Stamp   `json:"until"` // inclusive
+	Settled    bool          `json:"settled" doc:"as for browsing"`
 
-	Order  string `json:"order"` // oldest (the default) or newest
-	Max    int    `json:"max"`
-	Cursor string `json:"cursor"` // the Cursor of the previous result of the same query
-	After  string `json:"after"`  // the End of an earlier result; only messages that arrived later are searched
+	Order  string `json:"order" doc:"oldest (the default) or newest"`
+	Max    int    `json:"max" doc:"as for browsing"`
+	Cursor string `json:"cursor" doc:"that of the previous response"`
+	After  string `json:"after" doc:"the end of an earlier search, to search only newer messages"`
 }
 
 // HeaderQuery matches a header by name, ignoring case, and by its exact value if Value is set.

@@ -30,7 +30,7 @@ const (
 
 // SwitchArgs are the arguments of the command "switch".
 type SwitchArgs struct {
-	TimeoutMs int64 `json:"timeout_ms,omitempty"` // after which the primary accepts writes again
+	TimeoutMs int64 `json:"timeout_ms,omitempty" doc:"after which the primary accepts writes again"`
 }
 
 // Check returns an error if an argument is out of range.
@@ -43,8 +43,8 @@ func (a SwitchArgs) Check() error {
 
 // PromoteArgs are the arguments of the command "promote".
 type PromoteArgs struct {
-	Force bool         `json:"force,omitempty"`
-	Skip  *core.Offset `json:"skip,omitempty"` // offsets to leave unused in each partition; nil means standby.DefaultSkip
+	Force bool         `json:"force,omitempty" doc:"promote even if the copy is incomplete or the primary is reachable"`
+	Skip  *core.Offset `json:"skip,omitempty" doc:"offsets to leave unused in each partition (default 100,000,000)"`
 }
 
 // Check returns an error if an argument is out of range.
