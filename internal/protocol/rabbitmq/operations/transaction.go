@@ -24,6 +24,7 @@ const (
 // txn is the preview or an attempt of a transaction.
 type txn struct {
 	*Session
+	ctx     context.Context // nil in a preview
 	tx      *front.Tx
 	preview bool
 	known   *auth.Snapshot
@@ -38,8 +39,9 @@ func transact[E Entry](s *Session, entries []E, batch int, plan func(*txn, E) er
 	op := new(Op)
 	for some := range slices.Chunk(entries, batch) {
 		var t *txn
-		attempt := func(tx *front.Tx, preview bool) error {
-			t = &txn{Session: s, tx: tx, preview: preview, known: s.Users()}
+		attempt := func(tx *front.Tx, next *txn) error {
+			t = next
+			t.Session, t.tx, t.known = s, tx, s.Users()
 			for _, e := range some {
 				if err := plan(t, e); err != nil {
 					return s.failed(e, err)
@@ -48,14 +50,14 @@ func transact[E Entry](s *Session, entries []E, batch int, plan func(*txn, E) er
 			op.Result = len(t.changes) > 0 && t.changes[0].Action == operation.Create
 			return t.storeAccess()
 		}
-		if _, err := front.Preview(s.Cluster(), func(tx *front.Tx) error { return attempt(tx, true) }); err != nil {
+		if _, err := front.Preview(s.Cluster(), func(tx *front.Tx) error { return attempt(tx, &txn{preview: true}) }); err != nil {
 			return nil, err
 		}
 		if s.Origin == Apply && len(t.changes) == 0 {
 			continue
 		}
 		op.Add(func(ctx context.Context) error {
-			return s.Update(ctx, func(tx *front.Tx) error { return attempt(tx, false) })
+			return s.Update(ctx, func(tx *front.Tx) error { return attempt(tx, &txn{ctx: ctx}) })
 		}, t.changes...)
 	}
 	return op, nil

@@ -80,22 +80,14 @@ func (s *Service) QueueType(h topology.HostDoc) string {
 // PutVHosts creates or updates virtual hosts. A local user who creates one gets all permissions in it, except with the
 // origin Apply. A token does not, because that would grant them to the local user of the same name.
 func PutVHosts(s *Session, mode Mode, vhosts ...VHost) (*Op, error) {
-	op, err := transact(s, vhosts, accessBatch/2, func(t *txn, v VHost) error { return t.putVHost(mode, v) })
-	if err != nil {
-		return nil, err
-	}
-	store := op.Steps
-	op.Steps = operation.Steps{}
-	op.Add(func(ctx context.Context) error {
-		for _, v := range vhosts {
-			if err := s.ClearVHostName(ctx, v.Name); err != nil {
+	return transact(s, vhosts, accessBatch/2, func(t *txn, v VHost) error {
+		if !t.preview { // in each attempt, because the previous one may have lost against a deletion
+			if err := s.ClearVHostName(t.ctx, v.Name); err != nil {
 				return err
 			}
 		}
-		return nil
+		return t.putVHost(mode, v)
 	})
-	op.Include(store)
-	return op, nil
 }
 
 // CreateVHostIn adds the creation of a virtual host to a transaction, unless it exists. Call ClearVHostName first.
