@@ -106,6 +106,7 @@ func TestPruningKeepsMessagesAndTheCaller(t *testing.T) {
 	s.want(201, "POST", "bindings/%2F/e/x/q/q", nil)
 	s.want(201, "PUT", "policies/%2F/roomy", object{"pattern": "", "priority": 1, "definition": object{"max-length": 9}})
 	s.want(201, "PUT", "policies/used/old", object{"pattern": "", "definition": object{"max-length": 9}})
+	s.want(201, "POST", "bindings/%2F/e/amq.headers/q/q", object{"arguments": object{"n": 1}})
 	document := object{"policies": []object{{"vhost": "/", "name": "tight", "pattern": "", "definition": object{"max-length": 1}}}}
 	for _, section := range []string{"users", "vhosts", "queues", "exchanges", "bindings"} {
 		document[section] = []object{}
@@ -118,6 +119,9 @@ func TestPruningKeepsMessagesAndTheCaller(t *testing.T) {
 	}
 	for _, path := range []string{"users/old", "vhosts/empty", "exchanges/%2F/x", "policies/used/old"} {
 		s.want(404, "GET", path, nil)
+	}
+	if left := s.get("exchanges/%2F/amq.headers/bindings/source").([]any); len(left) > 0 {
+		t.Errorf("a binding with arguments was not pruned: %v", left)
 	}
 }
 

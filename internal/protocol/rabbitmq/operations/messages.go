@@ -115,7 +115,8 @@ func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit 
 	op.Add(func(ctx context.Context) (err error) {
 		op.Result, err = s.move(ctx, from, to, uptime.Now().Add(limit))
 		if err = apijson.FromBroker(err); err != nil && op.Result.Moved > 0 {
-			c := run(from, fmt.Sprintf("Move %s messages of", english.Number(op.Result.Moved)))
+			n := op.Result.Moved
+			c := run(from, fmt.Sprintf("Move %s %s of", english.Number(n), english.Plural(n, "message", "messages")))
 			return operation.Partial([]operation.Change{c}, err)
 		}
 		return err

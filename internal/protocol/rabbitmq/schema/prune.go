@@ -24,12 +24,17 @@ type pruner struct {
 func (p Provider) prune(ctx context.Context, s *operations.Session, r definitions.Request, wanted *file, op *operations.Op) error {
 	pr := &pruner{s, op, references(wanted, r)}
 	surplus, d := &file{}, decoder{origin: operations.Import}
-	current := p.export()
+	exported, err := json.Marshal(p.export()) // the decoder needs the types that a file has
+	if err != nil {
+		return err
+	}
+	current, _ := (&topology.Parameter{Value: exported}).Decode().(object)
 	for _, section := range Sections {
 		if _, listed := r.Sections[section]; !listed {
 			continue
 		}
-		for _, e := range current[section] {
+		list, _ := listOf(current, section)
+		for _, e := range list {
 			// Only the identity matters, which an entry also has after an error.
 			if entry, _ := d.entry(section, e); entry != nil && !wanted.has(entry) && pr.mayDelete(entry) {
 				surplus.entries = append(surplus.entries, entry)
@@ -52,7 +57,7 @@ func (p Provider) prune(ctx context.Context, s *operations.Session, r definition
 	for i := range limits {
 		limits[i] = operations.NoLimits(limits[i].VHost)
 	}
-	err := cmp.Or(
+	err = cmp.Or(
 		pr.include(operations.DeleteParameters(s, entriesOf[operations.Parameter](surplus)...)),
 		pr.include(operations.Unbind(ctx, s, bindings...)),
 		pr.include(operations.DeleteExchanges(ctx, s, false, entriesOf[operations.Exchange](surplus)...)),
@@ -119,7 +124,7 @@ func (p *pruner) mayDelete(entry operations.Entry) bool {
 			why = "its auto-delete exchange would be deleted with it"
 		}
 	case operations.Parameter:
-		if stored, _ := e.Value.(json.RawMessage); e.BuffersMessages(stored) {
+		if e.BuffersMessages(e.Stored().Value) {
 			why = "it has a queue that can contain messages"
 		}
 	}
