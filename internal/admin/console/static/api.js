@@ -5,22 +5,37 @@ export const waitMax = 15_000;
 /** session.js sets beforeRequest, which renews the session if necessary. */
 export const hooks = { beforeRequest: async () => {} };
 
-/** What the server answered instead, or that it did not answer (status 0). */
+/** An error response. Status 0 means that the node did not respond. */
 export class Refusal extends Error {
-  constructor(status, reason) {
+  /**
+   * @param {number} status
+   * @param {string} reason
+   * @param {import('./plan.js').Change[]} [done] the changes that were made before the request failed
+   */
+  constructor(status, reason, done = []) {
     super(reason);
     this.status = status;
+    this.done = done;
   }
 }
 
-async function call(method, path, body, signal) {
+/**
+ * Sends a request, and returns the response's body. It throws a Refusal if the request fails.
+ * @param {string} method
+ * @param {string} path relative to /api/
+ * @param {unknown} [body]
+ * @param {AbortSignal} [signal]
+ * @param {number} [timeout] in milliseconds
+ * @returns {Promise<any>}
+ */
+export async function call(method, path, body, signal, timeout = waitMax) {
   // Browsers resolve these parts of a path even if they are escaped, so the request would reach another object.
   if (path.split('?')[0].split('/').some(name => name === '.' || name === '..')) {
     throw new Refusal(400, 'A browser cannot address an object named "." or "..". Use the trine command instead.');
   }
   await hooks.beforeRequest();
   const asItIs = body instanceof URLSearchParams || body instanceof Blob; // these know their type
-  const signals = [AbortSignal.timeout(waitMax), signal].filter(Boolean);
+  const signals = [AbortSignal.timeout(timeout), signal].filter(s => s !== undefined);
   const headers = { 'X-Trine-Console': '1' };
   if (body !== undefined && !asItIs) headers['Content-Type'] = 'application/json';
   return read(fetch('api/' + path, {
@@ -43,7 +58,7 @@ export async function read(request, signal) {
   try { said = text && JSON.parse(text); } catch { /* plain text is shown as it is */ }
   if (answer.ok) return said;
   // RabbitMQ's API says 401 also to who is logged in and may not do this.
-  throw new Refusal(said?.error === 'not_authorised' ? 403 : answer.status, sentence(answer, said));
+  throw new Refusal(said?.error === 'not_authorised' ? 403 : answer.status, sentence(answer, said), said?.done);
 }
 
 function sentence(answer, said) {

@@ -1,116 +1,265 @@
-// Questions and forms, in the browser's own dialogs, and short reports of what was done.
+// @ts-check
+// Dialogs, and short reports of what was done.
+//
+// A dialog that changes something has `requests`. It shows the server's plan for the current values, applies only a plan
+// that it has shown, reports the result and refreshes the page:
+//
+//   ask({ title: 'Purge orders', action: 'Purge', done: ([r]) => `Deleted ${r.purged} messages.`,
+//     requests: () => ({ method: 'POST', path: 'trine/v1/purge', body: { protocol, name } }) });
 import { html, render, nothing } from './lit/lit-html.js';
-import { repeat } from './lit/directives/repeat.js';
+import { Refusal } from './api.js';
+import { fields, initialValue } from './field.js';
+import { apply, changesView, deletesMessages, destroys, planView, review } from './plan.js';
 
-/*
- * ask({
- *   title: 'Delete the queue orders',
- *   text: 'Its 3,118 messages go with it.',      may be a template
- *   fields: [{ name, label, type, value, options, help, required, min, rows, when,
- *     group: 'Limits',                           puts the field in a collapsed section
- *     changed: values => …,                      may adjust other values after this field has changed
- *     input: (value, set) => template }],        draws the field instead of field()
- *   action: 'Delete the queue',                  the button
- *   danger: true,
- *   type: 'orders',                              must be typed before the button works
- *   preview: values => template,                 shown below the fields, after each change
- *   run: async values => …,                      its error is shown and the dialog stays open
- *   wide: true,
- *   columns: true,                               two columns of fields where there is room
- * }) gives what run gave, or undefined where the answer was no.
+export { field } from './field.js';
+
+/** @import { Field, Values } from './field.js' */
+/** @import { Change, Request, Review } from './plan.js' */
+
+/**
+ * @typedef {object} Question
+ * @property {string} title
+ * @property {unknown} [text] a text or template
+ * @property {(Field|false|undefined)[]} [fields]
+ * @property {string|((values: Values) => string)} [action] the button; without it, the dialog only informs
+ * @property {(values: Values) => Request|Request[]|Promise<Request|Request[]>} [requests] may throw an error about the input
+ * @property {string|((responses: any[], values: Values) => string)} [done] the report; the default names the first change
+ * @property {(responses: any[], values: Values) => unknown} [result] if it returns a template, the dialog stays open to show it
+ * @property {(values: Values, responses: any[]) => string} [next] the address to open afterward
+ * @property {(values: Values) => unknown} [run] replaces `requests` for an action that has no plan, such as publishing
+ * @property {(values: Values, draw: () => void) => unknown} [preview] is shown below the fields
+ * @property {boolean} [danger] the default is whether the plan destroys something
+ * @property {string} [type] must always be typed to confirm; otherwise, a name must be typed if the plan deletes messages
+ * @property {boolean} [wide]
+ * @property {boolean} [columns] two columns of fields where there is room
  */
-export function ask(question) {
-  const dialog = document.body.appendChild(document.createElement('dialog'));
-  const back = document.activeElement;
-  const now = { values: {}, busy: false, error: '', typed: '' };
-  for (const f of question.fields ?? []) now.values[f.name] = f.value ?? (f.type === 'checkbox' ? false : '');
-  return new Promise(resolve => {
-    let result;
-    const draw = () => render(form(question, now, { draw, submit, close: () => dialog.close() }), dialog);
-    const finish = () => { dialog.remove(); back?.focus?.(); resolve(result); };
-    async function submit(event) {
+
+const typingDelay = 250;
+
+/**
+ * Opens a dialog. Once it has closed, the promise has the responses to `requests` or the result of `run`. It has
+ * undefined if the user canceled.
+ * @param {Question} question
+ * @returns {Promise<any>}
+ */
+export const ask = question => new Promise(resolve => { new Dialog(question, resolve).open(); });
+
+class Dialog {
+  element = document.createElement('dialog');
+  opener = /** @type {HTMLElement|null} */ (document.activeElement);
+  /** @type {Values} */ values = {};
+  /** @type {Record<string, string[]>} */ suggestions = {};
+  /** @type {Review|undefined} */ plan;
+  /** @type {Change[]} the changes that were made before a failure */ partial = [];
+  /** @type {unknown} */ progress;
+  /** @type {unknown} */ result;
+  /** @type {unknown} */ answer;
+  /** @type {ReturnType<typeof setTimeout>|undefined} */ timer;
+  work = new AbortController();
+  revision = 0; // changes with the values, so that a late plan or suggestion is ignored
+  planning = false;
+  busy = false;
+  error = '';
+  typed = '';
+
+  /**
+   * @param {Question} question
+   * @param {(answer: unknown) => void} resolve
+   */
+  constructor(question, resolve) {
+    this.question = question;
+    this.resolve = resolve;
+    this.fields = /** @type {Field[]} */ ((question.fields ?? []).filter(Boolean));
+    for (const f of this.fields) this.values[f.name] = initialValue(f);
+  }
+
+  open() {
+    const { element, question } = this;
+    element.className = question.wide ? 'broad' : question.columns ? 'columns' : '';
+    element.setAttribute('aria-labelledby', 'question');
+    element.addEventListener('close', () => this.close());
+    element.addEventListener('cancel', event => {
+      if (!this.busy) return;
       event.preventDefault();
-      if (now.busy) return;
-      Object.assign(now, { busy: true, error: '' });
-      draw();
-      try {
-        result = await question.run?.(now.values) ?? true;
-        // The close event fires later, and a caller that navigated only then could undo the user's own navigation.
-        dialog.removeEventListener('close', finish);
-        dialog.close();
-        finish();
-      } catch (e) {
-        Object.assign(now, { busy: false, error: e.message });
-        draw();
-        dialog.querySelector('[role=alert]').scrollIntoView({ block: 'nearest' });
-      }
+      this.work.abort();
+    });
+    document.body.append(element);
+    this.draw();
+    element.showModal();
+    this.update();
+  }
+
+  close() {
+    if (!this.element.isConnected) return;
+    clearTimeout(this.timer);
+    this.work.abort();
+    this.element.close();
+    this.element.remove();
+    this.opener?.focus();
+    this.resolve(this.answer);
+  }
+
+  get visible() { return this.fields.filter(f => !f.when || f.when(this.values)); }
+
+  /** The text that the user must type, or undefined. */
+  get phrase() {
+    const deleting = this.plan?.changes.filter(deletesMessages) ?? [];
+    if (this.question.type || !deleting.length) return this.question.type;
+    const names = new Set(deleting.map(c => c.name));
+    return (names.size === 1 && deleting[0].name) || 'delete';
+  }
+
+  /**
+   * @param {Field} f
+   * @param {unknown} value
+   */
+  set(f, value) {
+    if (this.busy) return;
+    this.values[f.name] = value;
+    f.changed?.(this.values);
+    this.error = '';
+    this.revision++;
+    this.planning = Boolean(this.question.requests);
+    clearTimeout(this.timer);
+    this.timer = setTimeout(() => this.update(), typingDelay);
+    this.draw();
+  }
+
+  /** Loads the suggestions and the plan for the current values. */
+  async update() {
+    clearTimeout(this.timer);
+    const revision = ++this.revision;
+    for (const f of this.visible) {
+      f.suggest?.(this.values).then(names => {
+        if (revision !== this.revision) return;
+        this.suggestions[f.name] = names;
+        this.draw();
+      }, () => {}); // the form works without suggestions
     }
-    dialog.addEventListener('close', finish);
-    dialog.addEventListener('click', e => { if (e.target === dialog) dialog.close(); });
-    dialog.className = question.wide ? 'broad' : question.columns ? 'columns' : '';
-    dialog.setAttribute('aria-labelledby', 'question');
-    draw();
-    dialog.showModal();
-  });
-}
-
-function form(q, now, { draw, submit, close }) {
-  const set = (f, value) => { now.values[f.name] = value; f.changed?.(now.values); now.error = ''; draw(); };
-  const typed = !q.type || now.typed === q.type;
-  return html`<form method="dialog" @submit=${submit}>
-    <h2 id="question">${q.title}</h2>
-    ${q.text ? html`<div class="text">${q.text}</div>` : nothing}
-    ${q.fields?.length ? fields(q.fields.filter(f => !f.when || f.when(now.values)), now.values, set) : nothing}
-    ${q.preview ? html`<div class="text">${q.preview(now.values, draw)}</div>` : nothing}
-    ${q.type ? html`<label class="field"><span>Type <b>${q.type}</b> to confirm</span>
-      <input autocomplete="off" .value=${now.typed} @input=${e => { now.typed = e.target.value; draw(); }}></label>` : nothing}
-    <p class="wrong" role="alert">${now.error}</p>
-    <div class="buttons"><button type="button" @click=${close}>${q.action ? 'Cancel' : 'Close'}</button>
-      ${q.action ? html`<button class=${q.danger ? 'danger' : 'main'} ?disabled=${now.busy || !typed}>${
-        typeof q.action === 'function' ? q.action(now.values) : q.action}</button>` : nothing}</div>
-  </form>`;
-}
-
-/** Draws the fields in order. The fields of a group take the place of its first one. */
-function fields(list, values, set) {
-  const one = f => {
-    const help = typeof f.help === 'function' ? f.help(values) : f.help;
-    const update = value => set(f, value);
-    return f.input ? f.input(values[f.name], update) : field({ ...f, help }, values[f.name], update);
-  };
-  // A browser cannot point at an invalid field while its section is collapsed.
-  const expand = { capture: true, handleEvent: e => { e.currentTarget.open = true; } };
-  const group = name => html`<details @invalid=${expand}><summary>${name}</summary>
-    <div class="fields">${repeat(list.filter(f => f.group === name), f => f.name, one)}</div></details>`;
-  const items = list.filter(f => !f.group || f === list.find(other => other.group === f.group));
-  return html`<div class="fields">${repeat(items, f => f.group ?? f.name, f => (f.group ? group(f.group) : one(f)))}</div>`;
-}
-
-/** One field of a form, with its label and help. */
-export function field(f, value, set) {
-  const typed = e => set(e.target.value);
-  if (f.type === 'checkbox') {
-    return html`<label class="check"><input type="checkbox" .checked=${!!value} @change=${e => set(e.target.checked)}>
-      <span>${f.label}${f.help ? html`<small>${f.help}</small>` : nothing}</span></label>`;
+    if (!this.question.requests) return;
+    this.planning = true;
+    this.draw();
+    let plan, error;
+    try {
+      if (!this.element.querySelector('.fields :is(input, select, textarea):invalid')) {
+        this.checkNames();
+        plan = await review([await this.question.requests(this.values)].flat());
+      }
+    } catch (e) {
+      error = /** @type {Error} */ (e).message;
+    }
+    if (revision !== this.revision) return;
+    Object.assign(this, { plan, planning: false, error: this.error || error || '' });
+    this.draw();
+    if (!this.fields.length && this.phrase) this.element.querySelector('input')?.focus();
   }
-  let input = html`<input type=${f.type ?? 'text'} name=${f.name} .value=${String(value ?? '')} ?required=${f.required}
-    min=${f.min ?? nothing} max=${f.max ?? nothing} autocomplete=${f.autocomplete ?? 'off'} spellcheck="false"
-    placeholder=${f.placeholder ?? nothing} list=${f.list ? f.name + '-list' : nothing} @input=${typed}>`;
-  if (f.options) {
-    input = html`<select name=${f.name} @change=${typed}>${f.options.map(o => (Array.isArray(o) ? o : [o, o])).map(([v, name]) =>
-      html`<option value=${v} .selected=${String(v) === String(value)}>${name}</option>`)}</select>`;
-  } else if (f.rows) {
-    input = html`<textarea name=${f.name} rows=${f.rows} .value=${value ?? ''} ?required=${f.required}
-      spellcheck="false" @input=${typed}></textarea>`;
+
+  checkNames() {
+    const padded = this.visible.find(f => f.isName && this.values[f.name] !== this.values[f.name].trim());
+    if (padded) throw new Error(`${padded.label} must not start or end with a space.`);
   }
-  return html`<label class="field"><span>${f.label}</span>${input}
-    ${f.list ? html`<datalist id=${f.name + '-list'}>${f.list.map(v => html`<option value=${v}></option>`)}</datalist>` : nothing}
-    ${f.help ? html`<small>${f.help}</small>` : nothing}</label>`;
+
+  /** @param {Event} event */
+  async submit(event) {
+    event.preventDefault();
+    if (this.busy || this.result || !this.question.action) return;
+    this.error = '';
+    if (this.question.requests && (this.planning || !this.plan)) {
+      await this.update(); // the user has not seen this plan yet
+      this.element.querySelector('.plan')?.scrollIntoView({ block: 'nearest' });
+      return;
+    }
+    Object.assign(this, { busy: true, partial: [], work: new AbortController() });
+    this.draw();
+    try {
+      this.checkNames();
+      if (this.plan) await this.applyPlan(this.plan);
+      else this.answer = await this.question.run?.(this.values) ?? true;
+    } catch (e) {
+      this.fail(/** @type {Error} */ (e));
+      return;
+    }
+    Object.assign(this, { busy: false, progress: undefined });
+    if (!this.result) this.close();
+    this.draw();
+    this.element.querySelector('footer')?.querySelector('button')?.focus();
+  }
+
+  /** @param {Review} plan */
+  async applyPlan(plan) {
+    const { done = summary(plan.changes), result, next } = this.question;
+    const progress = (/** @type {unknown} */ view) => { this.progress = view; this.draw(); };
+    const responses = await apply(plan, { signal: this.work.signal, progress });
+    this.answer = responses;
+    this.result = result?.(responses, this.values);
+    if (!this.result) report(typeof done === 'function' ? done(responses, this.values) : done);
+    const address = next?.(this.values, responses);
+    if (address && address !== location.hash) location.hash = address;
+    else refreshPage();
+  }
+
+  /** @param {Error} error */
+  fail(error) {
+    Object.assign(this, { busy: false, progress: undefined, typed: '', error: error.message });
+    if (!this.element.isConnected) report(error.message, true);
+    if (error instanceof Refusal) this.partial = error.done;
+    if (this.plan) refreshPage();
+    this.draw();
+    this.update(); // the cluster may have changed, so the user must confirm a new plan
+  }
+
+  draw() {
+    render(html`<form method="dialog" @submit=${(/** @type {Event} */ e) => this.submit(e)}>
+      <h2 id="question">${this.question.title}</h2>
+      ${this.result ? html`<div class="text" role="status">${this.result}</div>` : this.body()}
+      <footer><p class="wrong" role="alert" tabindex=${this.error.length > 200 ? 0 : nothing}>${this.error}</p>${this.buttons()}</footer>
+    </form>`, this.element);
+  }
+
+  body() {
+    const { question: q, plan, phrase, values } = this;
+    const list = this.visible.map(f => (f.suggest ? { ...f, list: this.suggestions[f.name] ?? [] } : f));
+    const type = (/** @type {any} */ e) => { this.typed = e.target.value; this.draw(); };
+    return html`${q.text ? html`<div class="text">${q.text}</div>` : nothing}
+      ${list.length ? html`<div ?inert=${this.busy && Boolean(plan)}>${fields(list, values, (f, value) => this.set(f, value))}</div>` : nothing}
+      ${q.preview ? html`<div class="text">${q.preview(values, () => this.draw())}</div>` : nothing}
+      ${this.partial.length ? html`<div class="plan partial"><h3>Done before the failure</h3>${changesView(this.partial)}</div>` : nothing}
+      ${plan || this.planning ? html`<div class="plan" aria-live="polite" aria-busy=${this.planning}><h3>Plan</h3>
+        ${plan ? planView(plan) : html`<p class="quiet">Loading…</p>`}</div>` : nothing}
+      ${phrase ? html`<label class="field confirm"><span>Type <b>${phrase}</b> to confirm</span>
+        <input autocomplete="off" spellcheck="false" .value=${this.typed} @input=${type}></label>` : nothing}
+      ${this.progress ? html`<div class="text" role="status">${this.progress}</div>` : nothing}`;
+  }
+
+  buttons() {
+    const { action, danger = this.plan?.changes.some(destroys) } = this.question;
+    const open = action && !this.result;
+    const cancel = () => (this.busy ? this.work.abort() : this.close());
+    // A disabled button would lose the focus, so one that only waits is marked with aria-disabled.
+    return html`<div class="buttons">
+      <button type="button" ?disabled=${this.busy && !this.progress} @click=${cancel}>${open ? 'Cancel' : 'Close'}</button>
+      ${open ? html`<button class=${danger ? 'danger' : 'main'} aria-disabled=${this.busy || this.planning}
+        ?disabled=${Boolean(this.phrase) && this.typed !== this.phrase}>${typeof action === 'function' ? action(this.values) : action}</button>` : nothing}
+    </div>`;
+  }
 }
 
+/** Makes main.js load the current page again. */
+const refreshPage = () => dispatchEvent(new Event('trine-changed'));
+
+/** @param {Change[]} changes */
+function summary(changes) {
+  if (!changes.length) return 'Nothing changed.';
+  return `Done: ${changes[0].text}${changes.length > 1 ? `, and ${changes.length - 1} more` : ''}.`;
+}
+
+/** @type {ReturnType<typeof setTimeout>|undefined} */
 let hide;
 
-/** Says for some seconds what was done, to screen readers too. */
+/**
+ * Shows a result for a few seconds, and announces it to screen readers.
+ * @param {string} text
+ */
 export function report(text, wrong = false) {
   const at = document.getElementById('report');
   if (!at) return;

@@ -191,6 +191,7 @@ async function begin(me) {
 }
 
 addEventListener('hashchange', show);
+addEventListener('trine-changed', () => load(app.page)); // from dialog.js
 document.addEventListener('visibilitychange', () => {
   if (!document.hidden && app.me && app.page?.module) load(app.page); else clearTimeout(timer);
 });
