@@ -60,6 +60,7 @@ race: testrunner ## run the concurrent packages, and whole brokers, under the ra
 
 lint: lint-go ## check the Go, JavaScript, Python, shell and Java sources
 	./tests/install && ./tests/lint/run
+	$(GO) test $(COMPILE) -count 1 -tags full ./tests/operation/console -run TestConsoleMatchesTheTypesOfTheAPI
 
 lint-go: ## check only the Go sources
 	! gofmt -l bench cmd internal release tests | sed 's/$$/: not formatted; run gofmt -w/' | grep .
