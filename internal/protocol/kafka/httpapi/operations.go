@@ -24,7 +24,7 @@ import (
 // Properties are what a request can specify for a topic. An omitted one keeps its value, or has the broker's default.
 type Properties struct {
 	Partitions *int               `json:"partitions,omitempty" minimum:"1" maximum:"10000" doc:"the number of partitions, which cannot be lowered"`
-	Copies     *int               `json:"copies,omitempty" minimum:"1" maximum:"7" doc:"the replication factor; changing it requires an administrator"`
+	Copies     *int               `json:"copies,omitempty" minimum:"1" doc:"the replication factor, at most 7; changing it requires an administrator"`
 	Settings   map[string]*string `json:"settings,omitempty" doc:"settings by Kafka's names; null restores the default"`
 }
 
