@@ -14,7 +14,7 @@ export const title = 'Clients';
 const recent = 10 * 60_000;
 
 export async function load(get, { args, query: q }, page) {
-  const [list, events] = await Promise.all([get('trine/v1/clients' + query({ name: args[0], ...q, merge: q.each ? undefined : 1 })),
+  const [list, events] = await Promise.all([get('trine/v1/clients' + query({ name: args[0], ...q, each: undefined, merge: q.each ? undefined : 1 })),
     page.may('monitoring') ? maybe(get('trine/v1/events' + query({ kind: 'refused', since: Date.now() - recent }))) : undefined]);
   return { list, refused: (events?.items ?? []).filter(e => e.at > Date.now() - recent) };
 }
