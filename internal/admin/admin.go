@@ -134,6 +134,7 @@ func New(log *slog.Logger) *Admin {
 	a.routeDrills()
 	a.routeAccessRules()
 	a.routeBlockedUsers()
+	a.routePassword()
 	a.routeAudit()
 	a.routeGroups()
 	a.routeMessages()

@@ -38,10 +38,7 @@ func (a *Admin) ListJobs(of func(user string) []protocol.Job) { a.jobs = append(
 
 func (a *Admin) routeBlockedUsers() {
 	a.Route(
-		httpjson.Read(spec("GET blocked-users", httpjson.Administrator, "List the blocked names"),
-			func(*httpjson.Request, httpjson.None) (BlockedUsers, error) {
-				return BlockedUsers{append([]auth.BlockedUser{}, a.side.Load().gate.Snapshot().BlockedUsers()...)}, nil
-			}),
+		httpjson.Read(spec("GET blocked-users", httpjson.Administrator, "List the blocked names"), a.blockedUsers),
 		httpjson.Change(spec("PUT blocked-users/{name}", httpjson.Administrator, "Block a name, and close its connections"), a.planBlock),
 		httpjson.Change(spec("DELETE blocked-users/{name}", httpjson.Administrator, "Remove a block"),
 			func(r *httpjson.Request, _, _ httpjson.None) (*operation.Op[httpjson.None], error) {
@@ -49,6 +46,15 @@ func (a *Admin) routeBlockedUsers() {
 				return op, acls.PlanUnblock(&op.Steps, a.side.Load().gate, r.PathValue("name"))
 			}),
 	)
+}
+
+type blockedUsersQuery struct {
+	User string `query:"user" doc:"list only the blocks that apply to this local user"`
+}
+
+func (a *Admin) blockedUsers(_ *httpjson.Request, q blockedUsersQuery) (BlockedUsers, error) {
+	all := append([]auth.BlockedUser{}, a.side.Load().gate.Snapshot().BlockedUsers()...)
+	return BlockedUsers{slices.DeleteFunc(all, func(b auth.BlockedUser) bool { return q.User != "" && !auth.NameMatches(b.Name, "", q.User) })}, nil
 }
 
 // countWaitMax limits how long counting a user's connections may delay the block.

@@ -52,6 +52,8 @@ type MoveMessages struct {
 	VHost string    `json:"vhost,omitempty" doc:"the virtual host of both queues (default /)"`
 	From  QueueName `json:"from" required:"true" doc:"the source's name, or an object with protocol, vhost and name"`
 	To    QueueName `json:"to" required:"true" doc:"the destination, in the same form"`
+
+	TimeLimit int64 `json:"time_limit_ms,omitempty" minimum:"100" maximum:"7000" doc:"how long this request moves messages (default 7,000)"`
 }
 
 // QueueName is a QueueRef that can also be a string in JSON.
@@ -68,7 +70,7 @@ func (q *QueueName) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// moveTime is how long one request moves messages.
+// moveTime is how long one request moves messages at most.
 const moveTime = 7 * time.Second
 
 func (a *Admin) moveMessages(r *httpjson.Request, _ httpjson.None, m MoveMessages) (*operation.Op[monitor.MovedMessages], error) {
@@ -92,7 +94,8 @@ func (a *Admin) moveMessages(r *httpjson.Request, _ httpjson.None, m MoveMessage
 	case a.queues == nil:
 		return nil, errNoQueues
 	default:
-		return a.queues.PlanMove(r.Context(), by(v, r.Request), from.VHost, from.Name, to.Name, moveTime)
+		return a.queues.PlanMove(r.Context(), by(v, r.Request), from.VHost, from.Name, to.Name,
+			cmp.Or(time.Duration(m.TimeLimit)*time.Millisecond, moveTime))
 	}
 	return nil, &core.Error{Op: "move messages", Name: from.Name, Kind: core.Invalid, Detail: why}
 }

@@ -111,6 +111,7 @@ func (s *side) policyChange(st *core.Stream, p core.Policy) operation.Change {
 	next := *st
 	next.Policy = p
 	change := operation.Change{Action: operation.Update, Kind: streamKind, Name: st.Name, Replicas: max(0, len(st.Members)-p.Copies),
+		Text:     "Change the replication of " + health.Label(st),
 		Survives: new(forecast.NewOutlook(s.Cluster().Nodes()).Promise(&next, nil).Full)}
 	flush := map[core.Flush]string{core.FlushEach: "each", core.FlushLazy: "lazy"}
 	change.Set("mode", st.Policy.Mode(), p.Mode())
@@ -139,7 +140,7 @@ func (a *Admin) planAlter(r *httpjson.Request, q streamQuery, ch Change) (*opera
 		return nil, err
 	}
 	changes := []operation.Change{{Action: operation.Update, Kind: streamKind, Name: s.Name,
-		Text: fmt.Sprintf("Reset %q to its default replication settings", s.Name)}}
+		Text: fmt.Sprintf("Reset %s to its default replication settings", health.Label(s))}}
 	if alteration.Policy != nil {
 		changes = new(c.policyChange(s, *alteration.Policy)).IfModified()
 	}

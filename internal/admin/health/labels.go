@@ -39,6 +39,9 @@ func objectLabel(o sharing.Object) string {
 	return label
 }
 
+// Label returns the name of a queue or partition for sentences, such as topic "orders" partition 0.
+func Label(st *core.Stream) string { return streamLabel(st) }
+
 func streamLabel(st *core.Stream) string { return objectLabel(sharing.ObjectOf(st)) }
 
 // findLabel returns the label of the stream with a full name. The stream may be missing from the list.

@@ -100,6 +100,7 @@ var routes = []route{
 	{"POST" + trine + "group/offsets", "group.reset-offsets", "protocol name topic to time offset partitions dry_run"},
 	{"DELETE" + trine + "transaction", "transaction.abort", "?protocol ?id=name"},
 	{"DELETE" + trine + "client", "connection.close", "?id=name ?node ?user"},
+	{"PUT" + trine + "password", "user.set", ""},
 	{"PUT" + trine + "blocked-users/{name}", "user.block", ""},
 	{"DELETE" + trine + "blocked-users/{name}", "user.unblock", ""},
 	{"POST" + trine + "acls", "acl.create", "effect user=name host topic group transactional_id cluster literal operation producer consumer"},

@@ -38,6 +38,7 @@ var examples = []example{
 	{"POST" + own + "purge", `{"protocol":"amqp","name":"orders"}`, visible},
 	{"POST" + own + "acls", `{"effect":"deny","user":["app"],"topic":["logs"]}`, visible},
 	{"DELETE" + own + "acls?user=app&effect=deny", "", visible},
+	{"PUT" + own + "password", `{"current_password":"guest","password":"other"}`, planned},
 	{"PUT" + own + "blocked-users/intern", "", visible},
 	{"DELETE" + own + "blocked-users/intern", "", visible},
 	{"DELETE" + own + "mqtt/retained/message?topic=doors", "", visible},

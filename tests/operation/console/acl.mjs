@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { checkPage, checkView, go, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, dialogRemoved, heading } = await open();
+const { page, confirm, dialog, dialogRemoved, heading } = await open();
 const main = page.locator('main');
 const field = name => dialog.locator(`[name="${name}"]`);
 const press = (name, scope = main) => scope.getByRole('button', { name, exact: true }).press('Enter');
@@ -10,7 +10,7 @@ const rows = main.locator('tbody tr');
 const markup = '<img src=x onerror=alert(1)>';
 
 async function submit(name) {
-  await press(name, dialog);
+  await confirm(name);
   await dialogRemoved();
 }
 
@@ -52,8 +52,8 @@ await run(page, {
     await press('Add rule', dialog);
     await dialog.getByRole('alert').getByText('invalid host "10.0.0"').waitFor();
     await field('host').fill('10.0.0.0/8');
+    await dialog.getByText('does not exist').waitFor();
     await submit('Add rule');
-    await page.getByRole('status').getByText('does not exist').waitFor();
     await rows.filter({ hasText: markup }).waitFor();
     await checkView(page, 'rules');
   },

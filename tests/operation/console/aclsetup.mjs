@@ -1,7 +1,7 @@
 // Creates the resources and the least-privilege user of the example in docs/security/ACCESS.md, with the console alone.
 import { checkPage, checkView, go, login, open, run } from './browser.mjs';
 
-const { page, dialog, heading } = await open();
+const { page, confirm, dialog, heading } = await open();
 const main = page.locator('main');
 const field = name => dialog.locator(`[name="${name}"]`);
 
@@ -18,7 +18,7 @@ async function fill(button, values) {
 }
 
 async function submit(button) {
-  await dialog.getByRole('button', { name: button, exact: true }).press('Enter');
+  await confirm(button);
   await dialog.waitFor({ state: 'hidden' });
 }
 
@@ -35,7 +35,7 @@ await run(page, {
   async 'the queue and the topics are created'() {
     await create('#/queues', 'Create queue', { name: 'jobs' });
     await create('#/exchanges', 'Create exchange', { name: 'shop', type: 'direct' });
-    await fill(/^Bind/, { destination: 'jobs', key: 'job' });
+    await fill('Add binding', { destination: 'jobs', key: 'job' });
     await submit('Bind');
     await create('#/queues', 'Create topic', { name: 'orders' });
     for (const name of ['payments', 'refunds']) await create('#/queues', 'Create topic', { name, protocol: 'rocketmq' });
@@ -47,8 +47,8 @@ await run(page, {
   },
 
   async 'the user gets permissions and access rules'() {
-    await create('#/users', 'Create user', { name: 'app', password: 'app-password', vhost: '' });
-    await fill('Add', { configure: '^$', write: '^shop$', read: '^jobs$' });
+    await create('#/users', 'Create user', { name: 'app', password: 'app-password' });
+    await fill('Add permissions', { configure: '^$', write: '^shop$', read: '^jobs$' });
     await submit('Save');
     for (const [topic, group] of [['orders', 'billing'], ['payments', 'ledger*'], ['refunds', 'ledger*']]) {
       await fill('Add rule', { role: 'both', topic, group });

@@ -5,7 +5,7 @@ import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import { api, checkView, cluster, go, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, heading } = await open();
+const { page, confirm, dialog, heading } = await open();
 const main = page.locator('main');
 const button = name => main.getByRole('button', { name, exact: true });
 const ready = async queue => (await api('GET', `queues/%2F/${queue}`)).messages_ready;
@@ -80,11 +80,11 @@ await run(page, {
     await assert.rejects(ready('never'), /404/);
   },
 
-  async 'a refusal that arrives during the upload is shown'() {
+  async 'a refusal is shown before the upload'() {
     await select('whole', backup);
     await button('Restore…').click();
-    await dialog.getByRole('button', { name: 'Restore', exact: true }).click();
-    await main.getByText(/the cluster is not empty .* or overwrite existing ones$/).waitFor();
+    await dialog.getByRole('alert').getByText(/the cluster is not empty .* or overwrite existing ones$/).waitFor();
+    await page.keyboard.press('Escape');
   },
 
   async 'a slow restore shows its progress and can be canceled'() {
@@ -117,7 +117,7 @@ await run(page, {
     await button('Restore…').click();
     await dialog.getByLabel('Overwrite existing').check();
     await checkView(page, 'restore dialog');
-    await dialog.getByRole('button', { name: 'Overwrite and restore' }).click();
+    await confirm('Overwrite and restore');
     await main.getByText(`Restored 1 topic, 1 queue and ${messages} messages.`).waitFor();
     await until('the restored messages', async () => await ready('mail[1]') === messages);
   },

@@ -45,10 +45,21 @@ export async function open() {
     dialog: page.getByRole('dialog'),
     // A dismissed dialog is hidden at once, but it restores the focus only when it is removed, a frame later.
     dialogRemoved: () => page.locator('dialog').first().waitFor({ state: 'detached' }),
+    /** Waits for the dialog's plan, types the confirmation if it asks for one, and presses a button with the keyboard. */
+    async confirm(name) {
+      const dialog = page.getByRole('dialog');
+      await planned(page);
+      const phrase = dialog.locator('.confirm b');
+      if (await phrase.count()) await dialog.getByLabel('to confirm').fill(await phrase.textContent());
+      await dialog.getByRole('button', { name, exact: true }).press('Enter');
+    },
     heading: name => page.getByRole('heading', { level: 1, name, exact: true }),
     usable: async () => fail(await faults(page)),
   };
 }
+
+/** Waits until a dialog is open, and neither loads a plan nor applies one. */
+export const planned = page => page.locator('dialog[open]:not(:has([aria-disabled=true]))').waitFor();
 
 /** Throws an error that lists the problems, if there are any. */
 function fail(problems) {
@@ -104,6 +115,7 @@ export async function checkPage(page, fragment) {
  * @param {string} name identifies the view in errors and in the names of screenshots
  */
 export async function checkView(page, name) {
+  if (await page.locator('dialog[open]').count()) await planned(page);
   const problems = await faults(page);
   await page.emulateMedia({ colorScheme: 'dark' });
   problems.push(...await faults(page, ['color-contrast']));

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { api, checkPage, checkView, go, login, open, run, until } from './browser.mjs';
 
-const { page, dialog } = await open();
+const { page, confirm, dialog } = await open();
 const main = page.locator('main');
 const button = name => main.getByRole('button', { name, exact: true });
 const all = { configure: '.*', write: '.*', read: '.*' };
@@ -11,7 +11,7 @@ const upstreamPath = `parameters/federation-upstream/fed-down/${encodeURICompone
 
 /** Submits the dialog with the keyboard and waits until it has closed. */
 async function submit(action) {
-  await dialog.getByRole('button', { name: action, exact: true }).press('Enter');
+  await confirm(action);
   await dialog.waitFor({ state: 'hidden' });
 }
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { api, checkPage, checkView, go, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, dialogRemoved, heading } = await open();
+const { page, confirm, dialog, dialogRemoved, heading } = await open();
 const main = page.locator('main');
 const button = name => main.getByRole('button', { name, exact: true });
 const input = label => dialog.getByLabel(label);
@@ -10,7 +10,7 @@ const transaction = 'payments <1>';
 
 /** Submits the dialog with the keyboard and waits until it has closed. */
 async function submit(name) {
-  await dialog.getByRole('button', { name, exact: true }).press('Enter');
+  await confirm(name);
   await dialog.waitFor({ state: 'hidden' });
 }
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { api, checkPage, checkView, go, home, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, heading } = await open();
+const { page, confirm, dialog, heading } = await open();
 const main = page.locator('main');
 const banner = page.getByRole('complementary', { name: 'Role of this cluster' });
 const button = (name, scope = main) => scope.getByRole('button', { name, exact: true });
@@ -74,7 +74,7 @@ await run(page, {
     await banner.getByText('This cluster is a standby').waitFor();
     await banner.getByRole('link', { name: 'View link' }).press('Enter');
     await button('Pause').press('Enter');
-    await button('Pause link', dialog).press('Enter');
+    await confirm('Pause link');
     await main.getByText('Link "dr" is paused').waitFor();
     await checkView(page, 'paused link');
     await button('Resume').press('Enter');

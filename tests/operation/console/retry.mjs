@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { api, checkView, go, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, heading } = await open();
+const { page, confirm, dialog, heading } = await open();
 const main = page.locator('main');
 const created = 'queues/%2F/retry.jobs';
 const queue = 'queues/%2F/retry.failed'; // has one delayed message
@@ -18,7 +18,7 @@ await run(page, {
     await dialog.getByLabel(/^Messages to delay/).selectOption('all');
     await dialog.getByLabel('Minimum delay', { exact: true }).fill('3600');
     await checkView(page, 'delayed retry');
-    await dialog.getByRole('button', { name: 'Create queue', exact: true }).press('Enter');
+    await confirm('Create queue');
     await heading('retry.jobs').waitFor();
     assert.deepEqual((await api('GET', created)).arguments,
       { 'x-queue-type': 'quorum', 'x-delayed-retry-type': 'all', 'x-delayed-retry-min': 3_600_000 });

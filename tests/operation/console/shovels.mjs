@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { api, checkPage, checkView, go, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, dialogRemoved, heading } = await open();
+const { page, confirm, dialog, dialogRemoved, heading } = await open();
 const main = page.locator('main');
 const field = name => dialog.locator(`[name="${name}"]`);
 const press = (name, scope = main) => scope.getByRole('button', { name, exact: true }).press('Enter');
@@ -11,7 +11,7 @@ const status = async name => (await api('GET', 'shovels')).find(s => s.name === 
 const markup = '<img src=x onerror=alert(1)>';
 
 async function submit(name) {
-  await press(name, dialog);
+  await confirm(name);
   await dialog.waitFor({ state: 'hidden' });
 }
 

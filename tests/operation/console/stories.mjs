@@ -1,7 +1,7 @@
 // The main tasks of the console's users, on a cluster with 10,000 queues.
 import { api, checkPage, checkView, cluster, go, home, open, run, until } from './browser.mjs';
 
-const { browser, page, dialog, heading, usable } = await open();
+const { browser, page, confirm, dialog, heading, usable } = await open();
 
 const stories = {
   async 'a wrong password is refused, a right one opens the page that was asked for'() {
@@ -144,7 +144,7 @@ const stories = {
     await page.locator('main').getByText('More').click();
     await page.getByRole('button', { name: 'Change replication…' }).click();
     await dialog.getByLabel('Mode').selectOption({ label: 'Majority' });
-    await dialog.getByText('It will tolerate 1 node failure').waitFor();
+    await dialog.getByText('Will tolerate 1 node failure').waitFor();
     await usable();
     await dialog.getByRole('button', { name: 'Change replication' }).click();
     await dialog.waitFor({ state: 'hidden' });
@@ -153,7 +153,7 @@ const stories = {
     await page.locator('main').getByText('More').click();
     await page.getByRole('button', { name: 'Change replication…' }).click();
     await dialog.getByLabel('Mode').selectOption({ label: 'Not replicated' });
-    await dialog.getByText('This deletes 2 replicas').waitFor();
+    await dialog.getByText('Deletes 2 replicas').waitFor();
     await page.keyboard.press('Escape');
     await dialog.waitFor({ state: 'hidden' });
   },
@@ -161,9 +161,12 @@ const stories = {
   async 'a group reads again from the first message, and sees before what comes again'() {
     await go(page, '#/groups/readers');
     await page.getByRole('button', { name: 'Reset offsets' }).click();
-    await dialog.getByText('1 message will be replayed').waitFor();
+    await dialog.getByLabel('Reset to').selectOption('Earliest');
+    await dialog.getByText('which replays 1 message').waitFor();
     await usable();
     await dialog.getByRole('button', { name: 'Reset offsets' }).click();
+    await dialog.getByRole('row', { name: 'clicks 0 1 0' }).waitFor();
+    await confirm('Close');
     await dialog.waitFor({ state: 'hidden' });
     await page.getByRole('table', { name: 'Partitions' }).getByRole('row', { name: /clicks 0 .*unassigned 0 8 8/ }).waitFor();
   },
@@ -179,7 +182,7 @@ const stories = {
     await go(page, '#/queues/%2F/archive');
     await page.locator('main').getByText('More', { exact: true }).click();
     await page.getByRole('button', { name: 'Delete 1 ready message…' }).click();
-    await dialog.getByRole('button', { name: 'Delete 1 ready message' }).click();
+    await confirm('Delete messages');
     await dialog.waitFor({ state: 'hidden' });
     const left = await Promise.all(['letters', 'archive'].map(async name => (await api('GET', 'queues/%2F/' + name)).messages_ready));
     if (left.join() !== '0,0') throw new Error(`${left} messages are left`);
@@ -223,6 +226,7 @@ const stories = {
     await dialog.getByLabel('Name').fill('ada');
     await dialog.getByLabel('Password').fill('secret');
     await dialog.getByLabel('Console access').selectOption('management');
+    await dialog.getByLabel('Grant full access').selectOption('/');
     await dialog.getByRole('button', { name: 'Create user' }).click();
     await heading('ada').waitFor();
     await page.getByRole('row', { name: '/ .* .* .*' }).waitFor();
@@ -237,9 +241,10 @@ const stories = {
     await page.getByRole('button', { name: 'Create policy' }).click();
     await dialog.getByLabel('Name', { exact: true }).fill('limit');
     await dialog.getByLabel('Pattern').fill('^short l');
-    await dialog.getByText('Matches 1 queue: short lived').waitFor();
-    await usable();
     await dialog.getByLabel('Settings').fill('max-length: 5\noverflow: reject-publish');
+    await dialog.getByLabel(/^Priority/).fill('1');
+    await dialog.getByText('applies to queues: short lived').waitFor();
+    await usable();
     await dialog.getByRole('button', { name: 'Create policy' }).click();
     await heading('limit').waitFor();
     const { definition } = await api('GET', 'policies/%2F/limit');
@@ -260,7 +265,7 @@ const stories = {
     await go(page, '#/definitions');
     await page.getByLabel('File').setInputFiles({ name: 'saved.json', mimeType: 'application/json', buffer: Buffer.from(text, 'utf16le') });
     await page.getByRole('button', { name: 'Preview changes' }).click();
-    await dialog.getByRole('row', { name: 'queues 1 bücher 0 0' }).waitFor();
+    await dialog.getByText('Create queue "bücher"').waitFor();
     await usable();
     await dialog.getByRole('button', { name: 'Import' }).click();
     await dialog.waitFor({ state: 'hidden' });

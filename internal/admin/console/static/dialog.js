@@ -10,6 +10,7 @@ import { html, render, nothing } from './lit/lit-html.js';
 import { Refusal } from './api.js';
 import { fields, initialValue } from './field.js';
 import { apply, changesView, deletesMessages, destroys, planView, review } from './plan.js';
+import { withoutFlags } from './text.js';
 
 export { field } from './field.js';
 
@@ -30,6 +31,7 @@ export { field } from './field.js';
  * @property {(values: Values, draw: () => void) => unknown} [preview] is shown below the fields
  * @property {boolean} [danger] the default is whether the plan destroys something
  * @property {string} [type] must always be typed to confirm; otherwise, a name must be typed if the plan deletes messages
+ * @property {boolean} [endsSession] delays the refresh, which leads to the login form, until the dialog is closed
  * @property {boolean} [wide]
  * @property {boolean} [columns] two columns of fields where there is room
  */
@@ -38,7 +40,7 @@ const typingDelay = 250;
 
 /**
  * Opens a dialog. Once it has closed, the promise has the responses to `requests` or the result of `run`. It has
- * undefined if the user canceled.
+ * undefined if the user canceled, or if there was nothing to change.
  * @param {Question} question
  * @returns {Promise<any>}
  */
@@ -97,6 +99,7 @@ class Dialog {
     this.element.remove();
     this.opener?.focus();
     this.resolve(this.answer);
+    if (this.question.endsSession && this.answer) refreshPage();
   }
 
   get visible() { return this.fields.filter(f => !f.when || f.when(this.values)); }
@@ -146,7 +149,7 @@ class Dialog {
         plan = await review([await this.question.requests(this.values)].flat());
       }
     } catch (e) {
-      error = /** @type {Error} */ (e).message;
+      error = withoutFlags(/** @type {Error} */ (e).message);
     }
     if (revision !== this.revision) return;
     Object.assign(this, { plan, planning: false, error: this.error || error || '' });
@@ -187,7 +190,11 @@ class Dialog {
 
   /** @param {Review} plan */
   async applyPlan(plan) {
-    const { done = summary(plan.changes), result, next } = this.question;
+    if (!plan.changes.length) {
+      report('Nothing changed.');
+      return;
+    }
+    const { done = summary(plan.changes), result, next, endsSession } = this.question;
     const progress = (/** @type {unknown} */ view) => { this.progress = view; this.draw(); };
     const responses = await apply(plan, { signal: this.work.signal, progress });
     this.answer = responses;
@@ -195,12 +202,12 @@ class Dialog {
     if (!this.result) report(typeof done === 'function' ? done(responses, this.values) : done);
     const address = next?.(this.values, responses);
     if (address && address !== location.hash) location.hash = address;
-    else refreshPage();
+    else if (!endsSession) refreshPage();
   }
 
   /** @param {Error} error */
   fail(error) {
-    Object.assign(this, { busy: false, progress: undefined, typed: '', error: error.message });
+    Object.assign(this, { busy: false, progress: undefined, typed: '', error: withoutFlags(error.message) });
     if (!this.element.isConnected) report(error.message, true);
     if (error instanceof Refusal) this.partial = error.done;
     if (this.plan) refreshPage();
@@ -249,7 +256,6 @@ const refreshPage = () => dispatchEvent(new Event('trine-changed'));
 
 /** @param {Change[]} changes */
 function summary(changes) {
-  if (!changes.length) return 'Nothing changed.';
   return `Done: ${changes[0].text}${changes.length > 1 ? `, and ${changes.length - 1} more` : ''}.`;
 }
 

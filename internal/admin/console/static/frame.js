@@ -1,6 +1,7 @@
 // What stands around every page: where one can go, how old the figures are, who one is.
 import { html, nothing } from './lit/lit-html.js';
 import { icon, notice } from './parts.js';
+import { changeOwnPassword } from './password.js';
 import { to } from './route.js';
 import { search } from './search.js';
 import { logOut } from './session.js';
@@ -25,6 +26,7 @@ export function frame(app) {
       <button type="button" class="quiet" @click=${() => { theme(); page.draw(); }} aria-label=${`Theme: ${themeNow()}`} title=${`Theme: ${themeNow()}`}>${icon('theme')}</button>
       <details class="menu"><summary>${me.name}${icon('down')}</summary><ul>
         <li class="said">${me.tags.join(', ') || 'no tags'}</li>
+        ${me.is_internal_user === false ? nothing : html`<li><button type="button" @click=${changeOwnPassword}>Change password…</button></li>`}
         <li><button type="button" @click=${logOut}>Log out</button></li></ul></details>
     </header>
     ${roleBanner(app)}

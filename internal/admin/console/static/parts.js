@@ -30,7 +30,12 @@ export const notice = (tone, text, actions = nothing) =>
 export const facts = (...list) => html`<dl class="facts">${list.filter(f => f && f[1] !== undefined && f[1] !== nothing).map(
   ([name, value, below]) => html`<div><dt>${name}</dt><dd>${value}${below ? html`<small>${below}</small>` : nothing}</dd></div>`)}</dl>`;
 
-/** A part of a page, with its heading and buttons beside it. */
+/**
+ * A part of a page, with its heading and buttons beside it.
+ * @param {unknown} title
+ * @param {unknown} content
+ * @param {unknown} [actions]
+ */
 export const section = (title, content, actions = nothing) =>
   html`<section><header><h2>${title}</h2><div class="buttons">${actions}</div></header>${content}</section>`;
 

@@ -7,6 +7,7 @@ import { several } from './text.js';
 /**
  * @typedef {object} Change
  * @property {string} action
+ * @property {string} kind
  * @property {string} text
  * @property {string} [name]
  * @property {{name: string, from?: string, to?: string}[]} [fields]
@@ -61,15 +62,15 @@ export async function review(requests) {
 }
 
 /**
- * Applies the reviewed requests in order, and returns their responses. After a failure, the Refusal's `done` lists the
- * changes that were made.
+ * Applies the reviewed requests in order, except those whose plan is empty, and returns their responses. After a
+ * failure, the Refusal's `done` lists the changes that were made.
  * @param {Review} reviewed
  * @param {Work} work
  */
 export async function apply(reviewed, work) {
   const responses = [];
   const done = [];
-  for (const { request, plan } of reviewed.steps) {
+  for (const { request, plan } of reviewed.steps.filter(step => step.plan.changes.length)) {
     const path = request.path + (plan.confirmation ? `${request.path.includes('?') ? '&' : '?'}confirm=${plan.confirmation}` : '');
     try {
       responses.push(await (request.send?.(path, work) ?? call(request.method, path, request.body, undefined, changeTimeout)));

@@ -63,6 +63,9 @@ func (s exchangeAPI) listExchanges(c *call, host string) ([]object, error) {
 		if x.Predeclared {
 			o["user_who_performed_action"] = "rmq-internal"
 		}
+		if x.Shared {
+			o["trine_shared"] = true
+		}
 		if x.Policy != "" {
 			o["policy"] = x.Policy
 		}
@@ -81,7 +84,7 @@ func (s exchangeAPI) exchanges(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.reply(all, nil, nil)
+	return l.reply(c.withPolicy(all), nil, nil)
 }
 
 func (s exchangeAPI) exchange(c *call) (any, error) {

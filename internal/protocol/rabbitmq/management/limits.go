@@ -35,17 +35,20 @@ func (s limitAPI) hostLimitsAll(c *call) (any, error) {
 
 func (s limitAPI) userLimitsAll(c *call) (any, error) {
 	known := s.ops.Users()
-	if _, there := known.Account(c.arg(1)); len(c.path) > 1 && !there {
+	if _, there := known.Account(c.arg(1)); len(c.path) > 1 && (!there || !c.seesUser(c.arg(1))) {
 		return nil, apijson.ErrNotFound
 	}
 	all := []object{}
 	for _, a := range known.Accounts() {
-		if (len(c.path) < 2 || a.Name == c.arg(1)) && len(a.Limits) > 0 {
+		if (len(c.path) < 2 || a.Name == c.arg(1)) && len(a.Limits) > 0 && c.seesUser(a.Name) {
 			all = append(all, object{"user": a.Name, "value": a.Limits})
 		}
 	}
 	return all, nil
 }
+
+// seesUser reports whether the caller may see the limits of a local user.
+func (c *call) seesUser(name string) bool { return c.is(monitors) || c.Local() && c.User == name }
 
 // limit reads the value of the limit in the path. It is nil for a DELETE.
 func (c *call) limit(ofUser bool, mode operations.Mode) (*int, error) {

@@ -25,6 +25,16 @@ func (s policyAPI) routes() []route {
 // ofOperator says whether a path is about operators' policies.
 func (c *call) ofOperator() bool { return c.path[0] == "operator-policies" }
 
+// withPolicy filters queues or exchanges by their effective policies, if the query names one. RabbitMQ has no such filter.
+func (c *call) withPolicy(all []object) []object {
+	for _, key := range []string{"policy", "operator_policy"} {
+		if name := c.URL.Query().Get(key); name != "" {
+			all = with(all, key, name)
+		}
+	}
+	return all
+}
+
 func (s policyAPI) listPolicies(c *call, host string) []object {
 	list := s.f.View().Policies(host)
 	if c.ofOperator() {

@@ -144,6 +144,7 @@ func (s queueAPI) listQueues(c *call, host string, include func(*topology.QueueI
 	if err != nil {
 		return nil, err
 	}
+	all = c.withPolicy(all)
 	if c.URL.Query().Get("disable_stats") == "true" {
 		return l.reply(all, early, k.totals)
 	}

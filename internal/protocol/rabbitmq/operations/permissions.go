@@ -2,9 +2,11 @@ package operations
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/apijson"
@@ -143,7 +145,7 @@ func (t *txn) grant(mode Mode, p Permission) error {
 	change, checked := t.permits[grant]
 	if !checked {
 		if change, err = auth.Permit(p.User, p.VHost, after); err != nil {
-			return invalid(err)
+			return invalidPattern(err)
 		}
 		put(&t.permits, grant, change)
 	}
@@ -163,6 +165,18 @@ func (t *txn) grant(mode Mode, p Permission) error {
 	return nil
 }
 
+// invalidPattern is like invalid, but its message omits the internal name of the permission.
+func invalidPattern(err error) error {
+	if e, ok := errors.AsType[*core.Error](err); ok && e.Kind == core.Invalid && e.Err != nil {
+		return apijson.Bad(err.Error()).Explain(core.Invalid, "%s", describeRegexpError(e.Err))
+	}
+	return invalid(err)
+}
+
+func describeRegexpError(err error) string {
+	return "invalid regular expression: " + strings.TrimPrefix(err.Error(), "error parsing regexp: ")
+}
+
 // SetTopicPermissions stores topic permissions.
 func SetTopicPermissions(s *Session, mode Mode, permissions ...TopicPermission) (*Op, error) {
 	return transact(s, permissions, accessBatch, func(t *txn, p TopicPermission) error {
@@ -179,7 +193,7 @@ func SetTopicPermissions(s *Session, mode Mode, permissions ...TopicPermission) 
 			Read: *cmp.Or(p.Read, &before.Read)}
 		change, err := auth.PermitTopic(after)
 		if err != nil {
-			return invalid(err)
+			return invalidPattern(err)
 		}
 		if mode != Replace {
 			t.known.DependOnPermission(t.tx, change.Key)

@@ -14,6 +14,7 @@ import (
 	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/operation"
+	"trine/internal/util/pcre"
 )
 
 // Policy is a request to store or delete a policy or an operator policy.
@@ -61,6 +62,9 @@ func (p Policy) Check(origin Origin) error {
 	definition, _ := p.Fields["definition"].(object)
 	if unknown := unknownSettings(definition, p.Operator); len(unknown) > 0 {
 		message = fmt.Sprintf("%q is not a setting of %s %q", slices.Min(slices.Collect(maps.Keys(unknown))), p.Subject().Kind, p.Name)
+	}
+	if _, err := pcre.Compile(apijson.Text(p.Fields, "pattern")); err != nil {
+		message = describeRegexpError(err)
 	}
 	return apijson.Bad(reason).Explain(core.Invalid, "%s", message)
 }

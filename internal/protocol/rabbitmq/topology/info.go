@@ -33,6 +33,7 @@ type ExchangeInfo struct {
 	Arguments                     map[string]any
 	Policy                        string // the policy in force, or ""
 	Predeclared                   bool
+	Shared                        bool // it routes to the partitions of another protocol's topic
 	Tally                         *Tally
 }
 
@@ -101,7 +102,7 @@ func (v *View) Exchanges(host string) []ExchangeInfo {
 			x := h.exchanges[name]
 			all = append(all, ExchangeInfo{VHost: h.name, Name: name, Type: x.Type, Durable: x.Durable,
 				AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: x.Arguments.Any(),
-				Predeclared: x.Revision == 0, Tally: x.Tally})
+				Predeclared: x.Revision == 0, Shared: x.Shared != nil, Tally: x.Tally})
 		}
 	})
 	v.mu.RUnlock()

@@ -1,10 +1,11 @@
 // The dialogs that add access rules and check a user's access, and the remedy for a rejected request.
 import { html, nothing } from '../lit/lit-html.js';
-import { get, post } from '../api.js';
-import { ask, report } from '../dialog.js';
+import { get } from '../api.js';
+import { ask } from '../dialog.js';
 import { state } from '../parts.js';
 import { ask as query, to } from '../route.js';
 import { several } from '../text.js';
+import { exchangeNames, groupNames, queueNames, topicNames, userNames, vhostNames } from './names.js';
 
 /**
  * @typedef {object} Rule
@@ -66,6 +67,14 @@ const produces = values => values.role === 'producer' || values.role === 'both';
 const consumes = values => values.role === 'consumer' || values.role === 'both';
 const single = values => values.role === 'single';
 
+/** Suggests names for the selected type of resource. */
+async function resourceNames({ type, vhost, name }) {
+  if (type in amqpTypes) return (type === 'queue' ? queueNames : exchangeNames)(vhost, name);
+  return { topic: topicNames, group: groupNames }[type]?.(name) ?? [];
+}
+
+const userField = { name: 'user', label: 'User', required: true, isName: true, suggest: v => userNames(v.user) };
+
 /**
  * Returns the fields that select resources and operations.
  * @param {Record<string, string>} types the names of the resource types
@@ -79,12 +88,12 @@ function accessFields(types, help) {
   return [
     { name: 'role', label: 'Access', value: 'producer', options: [['producer', 'Producer'], ['consumer', 'Consumer'],
       ['both', 'Producer and consumer'], ['all', 'All operations on a topic'], ['single', 'Single operation']] },
-    { name: 'topic', label: 'Topic', required: true, help, when: v => !single(v) },
-    { name: 'group', label: 'Consumer group', when: consumes },
-    { name: 'transactional_id', label: 'Transactional ID', placeholder: 'Only for Kafka transactions', when: produces },
+    { name: 'topic', label: 'Topic', required: true, isName: true, help, suggest: v => topicNames(v.topic), when: v => !single(v) },
+    { name: 'group', label: 'Consumer group', isName: true, suggest: v => groupNames(v.group), when: consumes },
+    { name: 'transactional_id', label: 'Transactional ID', isName: true, placeholder: 'Only for Kafka transactions', when: produces },
     { name: 'type', label: 'Resource', value: 'topic', options: Object.entries(types), when: single },
-    { name: 'vhost', label: 'Virtual host', value: '/', required: true, when: v => single(v) && v.type in amqpTypes },
-    { name: 'name', label: 'Name', required: true, help, when: v => single(v) && v.type !== 'cluster' },
+    { name: 'vhost', label: 'Virtual host', value: '/', required: true, suggest: v => vhostNames(v.vhost), when: v => single(v) && v.type in amqpTypes },
+    { name: 'name', label: 'Name', required: true, isName: true, help, suggest: resourceNames, when: v => single(v) && v.type !== 'cluster' },
     ...Object.keys(types).map(operationField),
   ];
 }
@@ -119,28 +128,23 @@ const withValues = (fields, values) => fields.map(f => ({ ...f, value: values[f.
  * Opens the dialog that adds rules.
  * @param {Record<string, string>} values the initial values of the fields
  */
-export async function addRule(page, values) {
-  function create(v) {
+export function addRule(values) {
+  function requests(v) {
     const lists = Object.entries(selector(v)).map(([key, value]) => [key, value === true ? value : [value]]);
     const literal = single(v) && v.name === values.name; // the name in a rejected request is never a pattern
-    return post('trine/v1/acls', { ...Object.fromEntries(lists), effect: v.effect, literal });
+    return { method: 'POST', path: 'trine/v1/acls', body: { ...Object.fromEntries(lists), effect: v.effect, literal } };
   }
-  const result = await ask({
-    title: 'Add an access rule', action: 'Add rule', run: create,
+  return ask({
+    title: 'Add an access rule', action: 'Add rule', requests,
+    done: ([response]) => `Added ${several(response.created, 'rule')}.`,
     fields: withValues([
-      { name: 'user', label: 'User', required: true,
-        help: 'A username, a certificate subject, the principal of a token, or * for everyone.' },
+      { ...userField, help: 'A username, a certificate subject, the principal of a token, or * for everyone.' },
       { name: 'effect', label: 'Effect', value: 'allow', options: [['allow', 'Allow'], ['deny', 'Deny']],
         changed: selectDefaultRole },
       ...accessFields(resourceTypes, 'A name, a prefix such as orders*, or * for all.'),
       { name: 'host', label: 'Host', placeholder: 'Any', help: 'An address, or a network such as 10.0.0.0/8.' },
     ], values),
   });
-  if (!result) return;
-  const summary = result.created ? `Added ${several(result.created, 'rule')}.` : 'The rules already exist.';
-  const warnings = (result.warnings ?? []).map(text => `Warning: ${text}.`);
-  report([summary, ...warnings].join(' '), warnings.length > 0);
-  page.refresh();
 }
 
 /**
@@ -155,7 +159,7 @@ export async function checkAccess(page, values) {
   const result = await ask({
     title: 'Check access', action: 'Check', run: check,
     fields: withValues([
-      { name: 'user', label: 'User', required: true },
+      userField,
       ...accessFields({ ...resourceTypes, ...amqpTypes }),
       { name: 'host', label: 'Client address', placeholder: 'Only for rules with a host' },
     ], page.state.checked ?? values),
@@ -192,5 +196,5 @@ export function remedyAction(page, { user, remedy }) {
   const values = { user: userArgument(remedy.user), role: 'single', type: remedy.resource_type, name: remedy.name,
     topic: remedy.resource_type === 'topic' && !remedy.name.endsWith('*') ? remedy.name : '',
     ['operation-' + remedy.resource_type]: remedy.operation };
-  return html`<button type="button" @click=${() => addRule(page, values)}>Grant access</button>`;
+  return html`<button type="button" @click=${() => addRule(values)}>Grant access</button>`;
 }

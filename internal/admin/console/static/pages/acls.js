@@ -1,6 +1,5 @@
 // The access rules of Kafka and RocketMQ clients: as a page, and as a section of a user's page.
 import { html, nothing } from '../lit/lit-html.js';
-import { remove } from '../api.js';
 import { ask } from '../dialog.js';
 import { adminTabs, filter, label, nothingYet, section, state } from '../parts.js';
 import { ask as query } from '../route.js';
@@ -54,7 +53,7 @@ function matches(rule, text) {
 }
 
 function actions(page, values, addClass) {
-  const add = html`<button type="button" class=${addClass} @click=${() => addRule(page, values)}>Add rule</button>`;
+  const add = html`<button type="button" class=${addClass} @click=${() => addRule(values)}>Add rule</button>`;
   return html`<button type="button" @click=${() => checkAccess(page, values)}>Check access</button>
     ${page.may('administrator') ? add : nothing}`;
 }
@@ -72,7 +71,7 @@ function rulesTable(page, rules, empty) {
     { name: 'Access', sort: 'access', by: rule => rule.effect + rule.operation, cell: accessCell },
     { name: 'Resource', sort: 'resource', grow: true, by: rule => rule.resource_type + rule.name, cell: resourceCell },
     { name: 'Host', wide: true, cell: rule => (rule.host === '*' ? html`<small>any</small>` : rule.host) },
-    page.may('administrator') && { name: '', number: true, cell: rule => deleteButton(page, rule) },
+    page.may('administrator') && { name: '', number: true, cell: rule => deleteButton(rule) },
   ].filter(Boolean);
   const rows = rules.slice(0, rowsMax);
   const more = html`<p class="quiet">Showing ${rowsMax} of ${count(rules.length)} rules.</p>`;
@@ -100,15 +99,12 @@ function resourceCell(rule) {
 }
 
 /** @param {Rule} rule */
-function deleteButton(page, rule) {
-  async function confirm() {
-    const deleted = await ask({
-      title: 'Delete access rule', action: 'Delete rule', danger: true,
-      text: html`<p><code>${ruleText(rule)}</code></p><p>The change also applies to connected clients.</p>`,
-      run: () => remove('trine/v1/acls' + query({ id: rule.id })),
-    });
-    if (deleted) page.refresh();
-  }
+function deleteButton(rule) {
+  const confirm = () => ask({
+    title: 'Delete access rule', action: 'Delete rule', text: 'The change also applies to connected clients.',
+    requests: () => ({ method: 'DELETE', path: 'trine/v1/acls' + query({ id: rule.id }) }),
+    done: 'Deleted the rule.',
+  });
   return html`<button type="button" class="quiet" aria-label=${`Delete rule: ${ruleText(rule)}`}
     @click=${confirm}>Delete</button>`;
 }

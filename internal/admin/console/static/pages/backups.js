@@ -7,6 +7,7 @@ import { protocols } from '../protocols.js';
 import { table } from '../table.js';
 import { bytes, count, moment, several, withoutFlags } from '../text.js';
 import { loadAllowed } from './allowed.js';
+import { vhostNames } from './names.js';
 import { download, inspect, restore, transfers } from './transfers.js';
 
 export const title = 'Backups';
@@ -79,7 +80,7 @@ const selectionFields = (initial = {}) => [
   { name: 'scope', label: 'Scope', value: 'all', options: [['all', 'Everything'], ['some', 'Selected topics and queues']] },
   { name: 'topic', label: 'Topics', rows: 2, help: 'One name per line. * matches any characters.', when: isSelective },
   { name: 'queue', label: 'Queues and streams', rows: 2, when: isSelective },
-  { name: 'vhost', label: 'Virtual host of the queues', placeholder: 'All', when: isSelective },
+  { name: 'vhost', label: 'Virtual host of the queues', placeholder: 'All', suggest: values => vhostNames(values.vhost), when: isSelective },
 ].map(field => ({ ...field, value: initial[field.name] ?? field.value }));
 
 /** Returns the query parameters for the values of selectionFields. */
@@ -105,7 +106,7 @@ async function selectFile(page, file) {
   transfers.restore = undefined;
   page.draw();
   if (!file) return;
-  const result = await inspect(file).then(report => ({ report }), e => ({ problem: e.message }));
+  const result = await inspect(file).catch(e => ({ problem: e.message }));
   if (page.state.file === file) Object.assign(page.state, result);
   page.draw();
 }
@@ -120,7 +121,7 @@ function selectedFile(page) {
       Scope: report.only?.join(', ') ?? 'whole cluster', Contents: totals(report) })}
     ${report.lacks.length ? notice('warn', omissions(report)) : nothing}
     <div class="buttons"><button type="button" class="main" ?disabled=${running(transfers.restore)}
-      @click=${() => askRestore(file)}>Restore…</button></div>`;
+      @click=${() => askRestore(page.state)}>Restore…</button></div>`;
 }
 
 /** Returns the values of selectionFields that select exactly one item of a backup. */
@@ -132,7 +133,7 @@ function only(item) {
 
 function contents(page, items) {
   const button = item => html`<button type="button" aria-label=${`Restore ${item.name}`} ?disabled=${running(transfers.restore)}
-    @click=${() => askRestore(page.state.file, only(item))}>Restore…</button>`;
+    @click=${() => askRestore(page.state, only(item))}>Restore…</button>`;
   return section('Contents of the file', html`${table(page, {
     caption: 'Contents of the file', class: 'wrapping', rows: items.slice(0, rowsMax), empty: 'No topics or queues.',
     key: item => [item.protocol, item.vhost, item.name].join('\n'),
@@ -146,24 +147,27 @@ function contents(page, items) {
   })}${items.length > rowsMax ? html`<p class="quiet">Showing the first ${rowsMax} of ${count(items.length)}.</p>` : nothing}`);
 }
 
-function consequences(values) {
-  const users = isSelective(values) ? ''
-    : 'Users in the backup replace users with the same names, so you may have to log in again.';
-  return html`<p>Clients see no change until the whole file has been verified. ${users}</p>
-    ${values.force ? html`<p class="wrong">The current messages of overwritten topics and queues are deleted permanently.</p>` : nothing}`;
-}
-
-const askRestore = (file, initial) => ask({
-  title: `Restore ${file.name}`, action: values => (values.force ? 'Overwrite and restore' : 'Restore'), preview: consequences,
+/** @param {{ file: File, excerpt: Blob }} backup */
+const askRestore = ({ file, excerpt }, initial) => ask({
+  title: `Restore ${file.name}`, action: values => (values.force ? 'Overwrite and restore' : 'Restore'),
+  text: 'Clients see no change until the whole file has been verified. If you restore everything, the users in the backup replace '
+    + 'users with the same names, so you may have to log in again.',
   fields: [
     ...selectionFields(initial),
-    { name: 'as', label: 'New name', placeholder: 'The same name', help: 'Only for a single topic or queue.', when: isSelective },
+    { name: 'as', label: 'New name', placeholder: 'The same name', isName: true, help: 'Only for a single topic or queue.', when: isSelective },
     { name: 'force', type: 'checkbox', label: 'Overwrite existing topics and queues' },
   ],
-  run(values) {
+  requests(values) {
     const options = selection(values);
     if (isSelective(values) && values.as) options.set('as', values.as);
     if (values.force) options.set('force', '1');
-    restore(file, options); // the page shows its progress
+    options.set('size', String(file.size)); // the plan needs only the ends of the file
+    async function send(path) {
+      const confirmed = new URLSearchParams(path.slice(path.indexOf('?')));
+      confirmed.delete('size');
+      restore(file, confirmed); // the page shows its progress
+    }
+    return { method: 'POST', path: `trine/v1/backup?${options}`, body: excerpt, send };
   },
+  done: 'Started the restore.',
 });

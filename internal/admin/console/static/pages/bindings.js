@@ -1,10 +1,12 @@
 // Bindings between exchanges and queues, as both pages show them.
 import { html } from '../lit/lit-html.js';
-import { part, post, remove } from '../api.js';
+import { part } from '../api.js';
 import { ask } from '../dialog.js';
 import { to } from '../route.js';
 import { table } from '../table.js';
 import { exchangeName } from './exchanges.js';
+import { pairsField, withPairs } from './fields.js';
+import { exchangeNames, queueNames } from './names.js';
 
 const link = (b, end) => (end === 'source' || b.destination_type === 'exchange'
   ? html`<a href=${to('exchanges', b.vhost, b[end])}>${exchangeName(b[end])}</a> <small>exchange</small>`
@@ -18,22 +20,39 @@ export const bindingsTable = (page, rows, end, editable, empty = 'No bindings.')
     { name: end === 'source' ? 'From' : 'To', cell: b => link(b, end) },
     { name: 'Routing key', cell: b => html`<code>${b.routing_key}</code>` },
     { name: 'Arguments', wide: true, cell: b => (Object.keys(b.arguments ?? {}).length ? html`<code>${JSON.stringify(b.arguments)}</code>` : '') },
-    { name: '', number: true, cell: b => (editable && b.source ? html`<button type="button" class="quiet" @click=${() => drop(page, b)}>Unbind</button>` : '') },
+    { name: '', number: true, cell: b => (editable && b.source ? html`<button type="button" class="quiet" @click=${() => unbind(b)}>Unbind</button>` : '') },
   ],
 });
 
-function drop(page, b) {
-  const kind = b.destination_type === 'queue' ? 'q' : 'e';
-  const path = `bindings/${part(b.vhost)}/e/${part(b.source)}/${kind}/${part(b.destination)}/${part(b.properties_key)}`;
-  ask({ title: `Unbind ${b.destination} from ${b.source}`, action: 'Unbind', danger: true,
-    text: html`The binding with routing key <code>${b.routing_key}</code> will be removed. Messages that were already routed are not affected.`,
-    run: () => remove(path) }).then(done => done !== undefined && page.refresh());
-}
+const pathOf = b => `bindings/${part(b.vhost)}/e/${part(b.source)}/${b.destination_type === 'queue' ? 'q' : 'e'}/${part(b.destination)}`;
 
-/** Binds a queue to an exchange; what is given of { source, destination } is not asked for. */
-export const bind = (page, { vhost, source, destination }) => ask({
-  title: source ? `Bind a queue to ${source}` : `Bind ${destination} to an exchange`, action: 'Bind',
-  fields: [!source && { name: 'source', label: 'Exchange', required: true }, !destination && { name: 'destination', label: 'Queue', required: true },
-    { name: 'key', label: 'Routing key', help: 'In a topic exchange, * matches one word and # matches zero or more words.' }].filter(Boolean),
-  run: v => post(`bindings/${part(vhost)}/e/${part(source ?? v.source)}/q/${part(destination ?? v.destination)}`, { routing_key: v.key, arguments: {} }),
-}).then(done => done !== undefined && page.refresh());
+const unbind = b => ask({
+  title: `Unbind ${b.destination} from ${b.source}`, action: 'Unbind',
+  text: 'Messages that were already routed are not affected.',
+  requests: () => ({ method: 'DELETE', path: `${pathOf(b)}/${part(b.properties_key)}` }),
+  done: 'Removed the binding.',
+});
+
+/**
+ * Binds a queue or an exchange to an exchange.
+ * @param {unknown} page
+ * @param {{ vhost: string, source?: string, destination?: string }} fixed the source exchange, or the destination queue
+ */
+export const bind = (page, fixed) => ask({
+  title: fixed.source ? `Add a binding from ${fixed.source}` : `Bind ${fixed.destination} to an exchange`, action: 'Bind',
+  fields: [
+    ...fixed.source ? [
+      { name: 'destination_type', label: 'Destination type', options: [['queue', 'Queue'], ['exchange', 'Exchange']] },
+      { name: 'destination', label: 'Destination', required: true,
+        suggest: values => (values.destination_type === 'queue' ? queueNames : exchangeNames)(fixed.vhost, values.destination) },
+    ] : [{ name: 'source', label: 'Exchange', required: true, suggest: values => exchangeNames(fixed.vhost, values.source) }],
+    { name: 'key', label: 'Routing key', isName: true, help: 'In a topic exchange, * matches one word and # matches zero or more words.' },
+    pairsField({ name: 'arguments', label: 'Arguments', noun: 'argument', typed: true,
+      help: 'A headers exchange matches these headers. Set x-match to any if one match is enough.' }),
+  ],
+  requests: values => ({
+    method: 'POST', path: pathOf({ destination_type: 'queue', ...values, ...fixed }),
+    body: { routing_key: values.key, arguments: withPairs({}, values.arguments) },
+  }),
+  done: 'Added the binding.',
+});

@@ -1,7 +1,6 @@
 // RocketMQ's brokers: their replication modes and settings.
 import { html, nothing } from '../lit/lit-html.js';
-import { patch } from '../api.js';
-import { ask, report } from '../dialog.js';
+import { ask } from '../dialog.js';
 import { crumbs, facts, section, state } from '../parts.js';
 import { descriptions } from '../protocols.js';
 import { ask as query, to } from '../route.js';
@@ -40,7 +39,7 @@ const yesNo = value => (value ? 'yes' : 'no');
 function modeButton(page, text, brokers) {
   if (!page.may('administrator') || !brokers.length) return nothing;
   return html`<div class="buttons">
-    <button type="button" @click=${() => page.act(() => changeMode(brokers))}>${text}</button></div>`;
+    <button type="button" @click=${() => changeMode(brokers)}>${text}</button></div>`;
 }
 
 const listView = (page, brokers) => html`
@@ -102,9 +101,7 @@ function changeMode(brokers) {
       { name: 'promote', label: 'Let the slave take over when the master fails', type: 'checkbox', value: first.promote,
         when: canPromote },
     ],
-    async run(values) {
-      for (const broker of brokers) await patch(endpoint(broker.name), modeChange(values));
-      report(`Changed the mode of ${brokers.map(b => b.name).join(', ')}.`);
-    },
+    requests: values => brokers.map(broker => ({ method: 'PATCH', path: endpoint(broker.name), body: modeChange(values) })),
+    done: `Changed the mode of ${brokers.map(b => b.name).join(', ')}.`,
   });
 }

@@ -1,10 +1,11 @@
 // The dialog that creates a queue.
 import { html } from '../lit/lit-html.js';
-import { get, maybe, part, put } from '../api.js';
+import { part } from '../api.js';
 import { ask } from '../dialog.js';
 import { to } from '../route.js';
 import { queueArguments } from './arguments.js';
 import { fieldValue, pairsField, typedField, withPairs } from './fields.js';
+import { exchangeNames, nameField, vhostField } from './names.js';
 
 const types = [['quorum', 'Quorum queue'], ['classic', 'Classic queue'], ['stream', 'Stream']];
 const about = {
@@ -21,6 +22,7 @@ const argumentField = argument => typedField({
   ...argument,
   help: html`<code>${argument.name}</code><br>${argument.help}`,
   when: values => accepts(values, argument),
+  suggest: argument.name.endsWith('-exchange') ? values => exchangeNames(values.vhost, values[argument.name]) : undefined,
 });
 
 /** Returns the arguments that a client would declare the queue with. */
@@ -41,11 +43,11 @@ function declaredArguments(values) {
  * @param {string} [preferred] the virtual host to select
  */
 export async function newQueue(vhosts, preferred = '/') {
-  const address = await ask({
+  await ask({
     title: 'Create a queue', action: 'Create queue', columns: true,
     fields: [
-      { name: 'name', label: 'Name', required: true },
-      { name: 'vhost', label: 'Virtual host', options: vhosts, value: vhosts.includes(preferred) ? preferred : vhosts[0] },
+      nameField,
+      vhostField(vhosts, preferred),
       { name: 'type', label: 'Type', options: types, value: 'quorum', help: values => about[values.type] },
       ...queueArguments.map(argumentField),
       { name: 'transient', group: 'Lifetime', type: 'checkbox', label: 'Transient', when: isClassic,
@@ -54,18 +56,12 @@ export async function newQueue(vhosts, preferred = '/') {
         help: 'Delete the queue when its last consumer unsubscribes.' },
       pairsField({ name: 'other', label: 'Other arguments', noun: 'argument', typed: true }),
     ],
-    run: createQueue,
+    requests: values => ({
+      method: 'PUT', path: `queues/${part(values.vhost)}/${part(values.name)}?mode=create`,
+      body: { durable: !(isClassic(values) && values.transient), auto_delete: isClassic(values) && values.autoDelete,
+        arguments: declaredArguments(values) },
+    }),
+    done: (_, values) => `Created ${values.type === 'stream' ? 'stream' : 'queue'} "${values.name}".`,
+    next: values => to('queues', values.vhost, values.name),
   });
-  if (address) location.hash = address;
-}
-
-async function createQueue(values) {
-  const path = `queues/${part(values.vhost)}/${part(values.name)}`;
-  if (await maybe(get(path))) throw new Error(`Queue "${values.name}" already exists.`);
-  await put(path, {
-    durable: !(isClassic(values) && values.transient),
-    auto_delete: isClassic(values) && values.autoDelete,
-    arguments: declaredArguments(values),
-  });
-  return to('queues', values.vhost, values.name);
 }

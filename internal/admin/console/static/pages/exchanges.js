@@ -1,12 +1,13 @@
 // Exchanges of RabbitMQ's clients.
 import { html, nothing } from '../lit/lit-html.js';
-import { maybe, get as call, part, put } from '../api.js';
+import { part } from '../api.js';
 import { ask } from '../dialog.js';
 import { filter, nothingYet } from '../parts.js';
 import { rabbit, to } from '../route.js';
 import { table } from '../table.js';
 import { rate } from '../text.js';
 import { loadAllowed } from './allowed.js';
+import { exchangeNames, nameField, vhostField } from './names.js';
 import { objectTabs } from './objects.js';
 
 export const title = 'Exchanges';
@@ -20,7 +21,7 @@ export const exchangeName = name => name || '(default)';
 
 export const view = ({ list, vhosts }, page) => html`
   <div class="head"><h1 tabindex="-1">Exchanges</h1><div class="buttons">
-    ${vhosts ? html`<button type="button" class="main" @click=${() => make(vhosts)}>Create exchange</button>` : nothing}</div></div>
+    ${vhosts ? html`<button type="button" class="main" @click=${() => createExchange(vhosts)}>Create exchange</button>` : nothing}</div></div>
   ${objectTabs(page)}
   <div class="tools">${filter(page, 'name', 'Name')}</div>
   ${table(page, {
@@ -36,24 +37,23 @@ export const view = ({ list, vhosts }, page) => html`
     ],
   })}`;
 
-export const hostNames = async () => (await maybe(call('vhosts?page=1&page_size=500&columns=name')))?.items?.map(h => h.name) ?? ['/'];
-
-async function make(hosts) {
-  const made = await ask({
-    title: 'Create an exchange', action: 'Create exchange',
-    fields: [{ name: 'name', label: 'Name', required: true },
-      { name: 'vhost', label: 'Virtual host', options: hosts, value: hosts.includes('/') ? '/' : hosts[0] },
-      { name: 'type', label: 'Type', options: ['direct', 'topic', 'fanout', 'headers'], help: v => about[v.type] },
-      { name: 'alternate', label: 'Alternate exchange', help: 'Receives messages that match no binding. Leave empty to discard them.' }],
-    run: async v => {
-      const path = `exchanges/${part(v.vhost)}/${part(v.name)}`;
-      if (await maybe(call(path))) throw new Error(`Exchange "${v.name}" already exists.`);
-      await put(path, { type: v.type, durable: true, arguments: v.alternate ? { 'alternate-exchange': v.alternate } : {} });
-      return to('exchanges', v.vhost, v.name);
-    },
-  });
-  if (made) location.hash = made;
-}
+/** @param {string[]} hosts */
+const createExchange = hosts => ask({
+  title: 'Create an exchange', action: 'Create exchange',
+  fields: [
+    nameField,
+    vhostField(hosts),
+    { name: 'type', label: 'Type', options: Object.keys(about), help: values => about[values.type] },
+    { name: 'alternate', label: 'Alternate exchange', isName: true, suggest: values => exchangeNames(values.vhost, values.alternate),
+      help: 'Receives messages that match no binding. Leave empty to discard them.' },
+  ],
+  requests: values => ({
+    method: 'PUT', path: `exchanges/${part(values.vhost)}/${part(values.name)}?mode=create`,
+    body: { type: values.type, durable: true, arguments: values.alternate ? { 'alternate-exchange': values.alternate } : {} },
+  }),
+  done: (_, values) => `Created exchange "${values.name}".`,
+  next: values => to('exchanges', values.vhost, values.name),
+});
 
 const about = { direct: 'Routes to queues whose binding key equals the routing key.',
   topic: 'Routes by pattern: * matches one word of the routing key, and # matches zero or more words.',

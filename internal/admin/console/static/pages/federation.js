@@ -1,12 +1,12 @@
 // Federation: upstreams, upstream sets and the status of their links.
 import { html, nothing } from '../lit/lit-html.js';
-import { part, post, put, remove } from '../api.js';
+import { part, remove } from '../api.js';
 import { ask } from '../dialog.js';
 import { adminTabs, label, section, state } from '../parts.js';
 import { to } from '../route.js';
 import { table } from '../table.js';
 import { count } from '../text.js';
-import { hostNames } from './exchanges.js';
+import { hostNames, nameField, vhostField } from './names.js';
 
 export const title = 'Federation';
 
@@ -34,7 +34,7 @@ export function view({ links, upstreams, sets }, page) {
     ${links ? section('Links', linkTable(page, links)) : nothing}
     ${upstreams ? section('Upstreams', upstreamTable(page, upstreams, links)) : nothing}
     ${sets ? section('Upstream sets', setTable(page, sets, links),
-      html`<button type="button" @click=${() => createSet(page)}>Create set</button>`) : nothing}
+      html`<button type="button" @click=${() => createSet(upstreams)}>Create set</button>`) : nothing}
     ${links || upstreams ? nothing : html`<p>Federation requires the tag monitoring or policymaker.</p>`}`;
 }
 
@@ -124,12 +124,17 @@ function actions(page, p, upstreams, links) {
   const noun = p.component === setComponent ? 'upstream set' : 'upstream';
   const subject = `${noun} ${p.name}`;
   const stopped = link => link.vhost === p.vhost && upstreams.includes(link.upstream) && link.status === 'shutdown';
-  const start = () => page.act(() => post(`${pathOf(p)}/start`), `Started ${subject}.`);
+  const start = () => ask({
+    title: `Start ${subject}`, action: 'Start', text: 'Its links will receive messages with your permissions.',
+    requests: () => ({ method: 'POST', path: `${pathOf(p)}/start` }),
+    done: `Started ${subject}.`,
+  });
   const confirmDelete = () => ask({
     title: `Delete ${subject}`, action: `Delete ${noun}`, danger: true,
     text: 'Its links stop. Exchange links delete their upstream queues, with any messages that they have not copied yet.',
-    run: () => remove(pathOf(p)),
-  }).then(page.refresh);
+    requests: () => ({ method: 'DELETE', path: pathOf(p) }),
+    done: `Deleted ${subject}.`,
+  });
   return html`<div class="buttons">
     ${!links || links.some(stopped) ? rowButton('Start', subject, start) : nothing}
     ${p.component === setComponent ? nothing : rowButton('Edit', subject, () => editUpstream(page, p))}
@@ -137,13 +142,7 @@ function actions(page, p, upstreams, links) {
 }
 
 /** Returns the form fields for the name and the virtual host of a new parameter. */
-async function identityFields() {
-  const hosts = await hostNames();
-  return [
-    { name: 'name', label: 'Name', required: true },
-    { name: 'vhost', label: 'Virtual host', options: hosts, value: hosts.includes('/') ? '/' : hosts[0] },
-  ];
-}
+const identityFields = async () => [nameField, vhostField(await hostNames())];
 
 const exchanges = 'Federated exchanges';
 const queues = 'Federated queues';
@@ -179,29 +178,38 @@ async function editUpstream(page, upstream) {
         help: 'One per line, such as amqps://user:password@host/vhost.' },
       ...settingFields.map(f => ({ ...f, value: old[f.name] ?? f.options?.[0] ?? '' })),
     ],
-    run: values => put(pathOf(upstream ?? { ...values, component: upstreamComponent }), { value: definitionOf(old, values) }),
+    requests: values => ({
+      method: 'PUT', path: `${pathOf(upstream ?? { ...values, component: upstreamComponent })}?mode=${upstream ? 'alter' : 'create'}`,
+      body: { value: definitionOf(old, values, values.uri !== uris) },
+    }),
+    done: (_, values) => `${upstream ? 'Updated' : 'Created'} upstream "${upstream?.name ?? values.name}".`,
   });
-  page.refresh();
 }
 
-/** Returns the old definition with the form's values applied. It omits settings that have their default. */
-function definitionOf(old, values) {
-  const definition = { ...old, uri: values.uri.split('\n').map(uri => uri.trim()).filter(Boolean) };
+/** Returns the old definition with the changed values applied. It omits settings that were changed to their default. */
+function definitionOf(old, values, uriChanged) {
+  const definition = { ...old };
+  if (uriChanged) definition.uri = values.uri.split('\n').map(uri => uri.trim()).filter(Boolean);
   for (const { name, type, options } of settingFields) {
     const value = values[name];
+    if (value === old[name]) continue;
     if (value === '' || value === options?.[0]) delete definition[name];
     else definition[name] = type === 'number' ? Number(value) : value;
   }
   return definition;
 }
 
-async function createSet(page) {
+/** @param {Parameter[]} upstreams */
+async function createSet(upstreams) {
   const members = text => text.split(',').map(name => ({ upstream: name.trim() }));
   await ask({
     title: 'Create an upstream set', action: 'Create set',
     fields: [...await identityFields(),
-      { name: 'members', label: 'Upstreams', required: true, help: 'Names of upstreams, separated by commas.' }],
-    run: values => put(pathOf({ ...values, component: setComponent }), { value: members(values.members) }),
+      { name: 'members', label: 'Upstreams', required: true, help: 'Names of upstreams, separated by commas.',
+        suggest: async values => upstreams.filter(p => p.vhost === values.vhost).map(p => p.name) }],
+    requests: values => ({
+      method: 'PUT', path: `${pathOf({ ...values, component: setComponent })}?mode=create`, body: { value: members(values.members) },
+    }),
+    done: (_, values) => `Created upstream set "${values.name}".`,
   });
-  page.refresh();
 }

@@ -60,7 +60,7 @@ const parsers = {
 
 /**
  * Returns a field for any number of names and values.
- * @param {{ name: string, label: string, noun: string, typed?: boolean }} field
+ * @param {{ name: string, label: string, noun: string, help?: string, typed?: boolean }} field
  *   noun names one row; typed lets the user select the type of each value
  */
 export const pairsField = field => ({ ...field, value: [], input: (rows, set) => pairsInput(field, rows, set) });
@@ -72,6 +72,7 @@ function pairsInput(field, rows, set) {
     fieldset.querySelector('.inputs:last-of-type input').focus();
   };
   return html`<fieldset class="field"><legend>${field.label}</legend>
+    ${field.help ? html`<small>${field.help}</small>` : nothing}
     ${repeat(rows, row => row.id, row => pairInput(field, rows, row, set))}
     <button type="button" @click=${add}>Add ${field.noun}</button></fieldset>`;
 }

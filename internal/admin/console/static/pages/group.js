@@ -1,7 +1,7 @@
 // One consumer group: its lag and the reason for it, its partitions, members and settings.
 import { html, nothing } from '../lit/lit-html.js';
-import { maybe, post, remove } from '../api.js';
-import { ask, report } from '../dialog.js';
+import { maybe } from '../api.js';
+import { ask } from '../dialog.js';
 import { charts } from '../history.js';
 import { crumbs, facts, label, menu, notice, section, state } from '../parts.js';
 import { descriptions, partitionTerm, topicProtocols } from '../protocols.js';
@@ -28,7 +28,7 @@ export async function load(get, { args: [name], query: q }) {
 
 export function view({ group: g, operations, settings, path }, page) {
   const resetButton = html`<button type="button" ?disabled=${!g.partitions?.length}
-    @click=${() => reset(page, g)}>Reset offsets</button>`;
+    @click=${() => resetOffsets(g)}>Reset offsets</button>`;
   return html`
     ${crumbs(['Groups', '#/groups'])}
     <div class="head"><h1 tabindex="-1">${g.name}</h1>${label(groupKind(g))}${groupState(g)}
@@ -93,49 +93,39 @@ const memberTable = (page, g) => table(page, {
 
 const memberName = (g, id) => (id ? g.members?.find(m => m.id === id)?.client || id : state('idle', 'unassigned'));
 
-async function deleteGroup(g) {
-  const deleted = await ask({
-    title: `Delete group ${g.name}`, action: 'Delete group', danger: true,
-    text: 'Its offsets will be deleted. Consumers that join this group later start from the position that their ' +
-      'configuration specifies.',
-    run: () => remove('trine/v1/group' + query({ protocol: g.protocol, name: g.name })),
-  });
-  if (deleted !== undefined) location.hash = to('groups');
-}
+const deleteGroup = g => ask({
+  title: `Delete group ${g.name}`, action: 'Delete group',
+  text: 'Its offsets will be deleted. Consumers that join this group later start from the position that their ' +
+    'configuration specifies.',
+  requests: () => ({ method: 'DELETE', path: 'trine/v1/group' + query({ protocol: g.protocol, name: g.name }) }),
+  done: `Deleted group "${g.name}".`,
+  next: () => to('groups'),
+});
 
-/** Sets from where a group reads on, and shows before what that means. */
-async function reset(page, g) {
-  const ahead = { asked: '', said: nothing };
+const positions = [['', 'Select a position'], ['first', 'Earliest'], ['last', 'Latest'], ['time', 'Specific time'], ['offset', 'Specific offset']];
+
+function resetOffsets(g) {
   const topics = [...new Set((g.partitions ?? []).map(p => p.topic))];
-  const body = (v, dry) => ({ protocol: g.protocol, name: g.name, topic: v.topic ?? topics[0], to: v.to, dry_run: dry,
-    ...(v.to === 'time' ? { time: new Date(v.time).getTime() } : {}), ...(v.to === 'offset' ? { offset: Number(v.offset) } : {}) });
-  const preview = (v, draw) => {
-    const ready = (v.to !== 'time' || v.time) && (v.to !== 'offset' || v.offset !== '');
-    const asked = JSON.stringify(body(v, true));
-    if (ready && asked !== ahead.asked) {
-      ahead.asked = asked;
-      post('trine/v1/group/offsets', body(v, true)).then(answer => meaning(answer.partitions), e => html`<p class="wrong">${e.message}</p>`)
-        .then(said => { if (ahead.asked === asked) { ahead.said = said; draw(); } });
-    }
-    return ready ? ahead.said : nothing;
-  };
-  const done = await ask({
-    title: `Reset offsets for ${g.name}`, action: 'Reset offsets', danger: true, wide: true, preview,
-    text: descriptions[g.protocol]?.resets_idle && g.members?.length ? notice('warn', `The group has ${several(g.members.length, 'active member')}. Stop all members before you reset offsets.`) : nothing,
-    fields: [topics.length > 1 && { name: 'topic', label: 'Topic', options: topics, value: topics[0] },
-      { name: 'to', label: 'Reset to', options: [['first', 'Earliest'], ['last', 'Latest'], ['time', 'Specific time'], ['offset', 'Specific offset']], value: 'first' },
-      { name: 'time', label: 'Time', type: 'datetime-local', when: v => v.to === 'time' },
-      { name: 'offset', label: 'Offset in each partition', type: 'number', min: 0, when: v => v.to === 'offset' }].filter(Boolean),
-    run: async v => { await post('trine/v1/group/offsets', body(v, false)); report(`Reset the offsets of group "${g.name}".`); },
+  const body = values => ({
+    protocol: g.protocol, name: g.name, topic: values.topic, to: values.to,
+    time: values.to === 'time' ? new Date(values.time).getTime() : undefined,
+    offset: values.to === 'offset' ? Number(values.offset) : undefined,
   });
-  if (done !== undefined) page.refresh();
+  return ask({
+    title: `Reset offsets for ${g.name}`, action: 'Reset offsets', danger: true,
+    fields: [
+      { name: 'topic', label: 'Topic', options: topics },
+      { name: 'to', label: 'Reset to', options: positions, required: true },
+      { name: 'time', label: 'Time', type: 'datetime-local', required: true, when: values => values.to === 'time' },
+      { name: 'offset', label: 'Offset in each partition', type: 'number', min: 0, required: true, when: values => values.to === 'offset' },
+    ],
+    requests: values => ({ method: 'POST', path: 'trine/v1/group/offsets', body: body(values) }),
+    result: ([response]) => html`<p>Reset the offsets of group "${g.name}". To undo this, note the previous offsets.</p>
+      ${offsetChanges(response.partitions)}`,
+  });
 }
 
-const sum = (list, key) => list.reduce((n, p) => n + (p[key] ?? 0), 0);
-
-const meaning = list => html`<p>${[sum(list, 'again') && `${several(sum(list, 'again'), 'message')} will be replayed`,
-  sum(list, 'skipped') && `${several(sum(list, 'skipped'), 'message')} will be skipped`].filter(Boolean).join(', and ') || 'No messages will be replayed or skipped'}.</p>
-  <div class="scroll"><table><caption>Offset changes</caption><thead><tr><th scope="col">Partition</th><th scope="col" class="number">From</th><th scope="col" class="number">To</th>
-    <th scope="col" class="number">Replayed</th><th scope="col" class="number">Skipped</th></tr></thead>
-  <tbody>${list.map(p => html`<tr><td>${p.topic} ${p.partition}</td><td class="number">${count(p.from)}</td><td class="number">${count(p.to)}</td>
-    <td class="number">${count(p.again)}</td><td class="number">${count(p.skipped)}</td></tr>`)}</tbody></table></div>`;
+const offsetChanges = list => html`<div class="scroll"><table class="wrapping"><caption>Offset changes</caption>
+  <thead><tr><th scope="col">Partition</th><th scope="col" class="number">Previous offset</th><th scope="col" class="number">New offset</th></tr></thead>
+  <tbody>${list.map(p => html`<tr><td>${p.topic} ${p.broker} ${p.partition}</td><td class="number">${count(p.from)}</td>
+    <td class="number">${count(p.to)}</td></tr>`)}</tbody></table></div>`;

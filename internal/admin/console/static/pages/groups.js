@@ -1,6 +1,5 @@
 // The list of Kafka's and RocketMQ's consumer groups.
 import { html, nothing } from '../lit/lit-html.js';
-import { post } from '../api.js';
 import { ask } from '../dialog.js';
 import { filter, nothingYet, notice, state, tabs } from '../parts.js';
 import { descriptions, protocols, topicProtocols } from '../protocols.js';
@@ -9,6 +8,7 @@ import { table } from '../table.js';
 import { change, count, lasting } from '../text.js';
 import { loadAllowed } from './allowed.js';
 import { pairsField, withPairs } from './fields.js';
+import { nameField } from './names.js';
 
 export const title = 'Consumer groups';
 
@@ -89,18 +89,19 @@ const settingFields = [
 
 /** Asks for a new group, creates it and opens its page. */
 async function newGroup() {
-  const address = await ask({
+  await ask({
     title: `Create a ${configurable.product} group`, action: 'Create group',
     fields: [
-      { name: 'name', label: 'Name', required: true },
+      nameField,
       ...settingFields,
       pairsField({ name: 'other', label: 'Other settings', noun: 'setting' }),
     ],
-    async run(values) {
+    requests(values) {
       const entered = settingFields.filter(f => values[f.name]).map(f => [f.name, String(values[f.name]).trim()]);
-      await post(configurable.groups_endpoint, { name: values.name, settings: withPairs(Object.fromEntries(entered), values.other) });
-      return toGroup({ protocol: configurable.id, name: values.name });
+      const settings = withPairs(Object.fromEntries(entered), values.other);
+      return { method: 'POST', path: configurable.groups_endpoint, body: { name: values.name, settings } };
     },
+    done: (_, values) => `Created group "${values.name}".`,
+    next: values => toGroup({ protocol: configurable.id, name: values.name }),
   });
-  if (address) location.hash = address;
 }

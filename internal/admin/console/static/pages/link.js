@@ -86,10 +86,8 @@ function confirmPause(link) {
   return ask({
     title: `Pause link ${link.name}`, action: 'Pause link',
     text: 'Nothing is copied to this cluster until you resume the link, so its lag will grow.',
-    async run() {
-      await post(`${path(link.name)}/pause`);
-      report(`Paused link "${link.name}".`);
-    },
+    requests: () => ({ method: 'POST', path: `${path(link.name)}/pause` }),
+    done: `Paused link "${link.name}".`,
   });
 }
 

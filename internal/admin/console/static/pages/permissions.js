@@ -1,40 +1,84 @@
-// Who may do what in which virtual host, as the pages of users and of virtual hosts show it.
+// @ts-check
+// Permissions in virtual hosts, as the pages of users and of virtual hosts show them.
 import { html } from '../lit/lit-html.js';
-import { part, put, remove } from '../api.js';
+import { part } from '../api.js';
 import { ask } from '../dialog.js';
 import { section } from '../parts.js';
 import { to } from '../route.js';
 import { table } from '../table.js';
+import { userNames, vhostNames } from './names.js';
 
-const code = text => html`<code>${text || '–'}</code>`;
-const columns = [['configure', 'Configure'], ['write', 'Write'], ['read', 'Read']];
+/** @typedef {Record<string, string>} Permission user, vhost, and the patterns configure, write and read */
 
-const about = { configure: 'Regular expression for the queues and exchanges that the user can create and delete. Leave empty to allow none.',
-  write: 'Regular expression for the resources that the user can publish to.',
-  read: 'Regular expression for the resources that the user can consume from or use as the source of a binding.' };
+const code = (/** @type {string} */ text) => html`<code>${text || '–'}</code>`;
 
-/** Permissions of a user in all virtual hosts, or of all users in one: what is fixed is given. */
-export function permissions(page, rows, { user, vhost }) {
-  const other = user ? 'vhost' : 'user';
-  const set = p => ask({
-    title: p ? `Edit permissions for ${p.user} in ${p.vhost}` : 'Add permissions', action: 'Save',
-    fields: [!p && { name: other, label: user ? 'Virtual host' : 'User', required: true, value: user ? '/' : '' },
-      ...columns.map(([name, label]) => ({ name, label, value: p ? p[name] : '.*', help: about[name] }))].filter(Boolean),
-    run: v => put(`permissions/${part(vhost ?? p?.vhost ?? v.vhost)}/${part(user ?? p?.user ?? v.user)}`,
-      { configure: v.configure, write: v.write, read: v.read }),
-  }).then(done => done !== undefined && page.refresh());
-  const drop = p => ask({ title: `Remove permissions for ${p.user} in ${p.vhost}`, action: 'Remove', danger: true,
-    text: 'The user will lose access to this virtual host.',
-    run: () => remove(`permissions/${part(p.vhost)}/${part(p.user)}`) }).then(done => done !== undefined && page.refresh());
+const patterns = [
+  { name: 'configure', label: 'Configure', help: 'The queues and exchanges that the user can create and delete.' },
+  { name: 'write', label: 'Write', help: 'The resources that the user can publish to.' },
+  { name: 'read', label: 'Read', help: 'The resources that the user can consume from or use as the source of a binding.' },
+];
+
+/** @param {Permission} p */
+const pathOf = p => `permissions/${part(p.vhost)}/${part(p.user)}`;
+
+/** @param {Permission} [p] */
+const patternsOf = p => Object.fromEntries(patterns.map(({ name }) => [name, p?.[name] ?? '']));
+
+/**
+ * Opens the form for permissions. If the user enters a name that has some already, the form shows those.
+ * @param {Permission[]} rows the existing permissions
+ * @param {Permission} fixed the user, the virtual host, or both
+ */
+function edit(rows, fixed) {
+  const existing = (/** @type {Permission} */ values) => rows.find(p => pathOf(p) === pathOf({ ...values, ...fixed }));
+  let shown = existing({ user: '', vhost: '/' });
+  function changed(/** @type {Permission} */ values) {
+    if (existing(values) === shown) return;
+    shown = existing(values);
+    Object.assign(values, patternsOf(shown));
+  }
+  return ask({
+    title: fixed.user && fixed.vhost ? `Edit permissions for ${fixed.user} in ${fixed.vhost}` : 'Add permissions', action: 'Save',
+    text: html`<p>Each permission is a regular expression for names. <code>.*</code> allows all names, and an empty field allows none.</p>`,
+    fields: [
+      !fixed.user && { name: 'user', label: 'User', required: true, changed, suggest: values => userNames(values.user) },
+      !fixed.vhost && { name: 'vhost', label: 'Virtual host', required: true, value: '/', changed, suggest: values => vhostNames(values.vhost) },
+      ...patterns.map(field => ({ ...field, value: shown?.[field.name], placeholder: 'None' })),
+    ],
+    requests: values => ({ method: 'PUT', path: `${pathOf({ ...values, ...fixed })}?mode=${shown ? 'alter' : 'create'}`, body: patternsOf(values) }),
+    done: 'Saved the permissions.',
+  });
+}
+
+/** @param {Permission} p */
+const remove = p => ask({
+  title: `Remove permissions for ${p.user} in ${p.vhost}`, action: 'Remove',
+  text: 'The user will lose access to this virtual host.',
+  requests: () => ({ method: 'DELETE', path: pathOf(p) }),
+  done: 'Removed the permissions.',
+});
+
+/**
+ * Returns the section with the permissions of one user in all virtual hosts, or of all users in one.
+ * @param {any} page
+ * @param {Permission[]} rows
+ * @param {Permission} owner has either user or vhost
+ */
+export function permissions(page, rows, owner) {
+  const other = owner.user ? 'vhost' : 'user';
+  const nameCell = (/** @type {Permission} */ p) => html`<a href=${to(other + 's', p[other])}>${p[other]}</a>
+    ${patterns.map(({ name, label }) => html`<span class="narrow"><small>${label}</small> ${code(p[name])}</span>`)}`;
+  const buttons = (/** @type {Permission} */ p) => html`<div class="buttons">
+    <button type="button" class="quiet" aria-label=${`Edit permissions: ${p[other]}`}
+      @click=${() => edit(rows, { user: p.user, vhost: p.vhost })}>Edit</button>
+    <button type="button" class="quiet" aria-label=${`Remove permissions: ${p[other]}`} @click=${() => remove(p)}>Remove</button></div>`;
   return section('Permissions', table(page, {
     caption: 'Permissions', class: 'wrapping', rows, key: p => p[other],
-    empty: user ? 'This user does not have access to any virtual host.' : 'No users have access to this virtual host.',
+    empty: owner.user ? 'This user does not have access to any virtual host.' : 'No users have access to this virtual host.',
     columns: [
-      { name: user ? 'Virtual host' : 'User', cell: p => html`<a href=${to(other + 's', p[other])}>${p[other]}</a>
-        ${columns.map(([name, label]) => html`<span class="narrow"><small>${label}</small> ${code(p[name])}</span>`)}` },
-      ...columns.map(([name, label]) => ({ name: label, wide: true, cell: p => code(p[name]) })),
-      { name: '', number: true, cell: p => html`<div class="buttons"><button type="button" class="quiet" @click=${() => set(p)}>Edit</button>
-        <button type="button" class="quiet" @click=${() => drop(p)}>Remove</button></div>` },
+      { name: owner.user ? 'Virtual host' : 'User', cell: nameCell },
+      ...patterns.map(({ name, label }) => ({ name: label, wide: true, cell: (/** @type {Permission} */ p) => code(p[name]) })),
+      { name: '', number: true, cell: buttons },
     ],
-  }), html`<button type="button" @click=${() => set()}>Add</button>`);
+  }), html`<button type="button" @click=${() => edit(rows, owner)}>Add permissions</button>`);
 }

@@ -7,7 +7,7 @@ import { ask as query } from '../route.js';
 import { table } from '../table.js';
 import { bytes, moment, sentence, several } from '../text.js';
 import { clientTabs } from './clients.js';
-import { hostNames } from './exchanges.js';
+import { hostNames } from './names.js';
 import { firstLine, whole } from './messages.js';
 
 export const title = 'Retained MQTT messages';

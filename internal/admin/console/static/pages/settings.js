@@ -1,7 +1,6 @@
 // The settings of a topic, consumer group or broker: a table, and a dialog that changes one of them.
 import { html, nothing } from '../lit/lit-html.js';
-import { patch } from '../api.js';
-import { ask, report } from '../dialog.js';
+import { ask } from '../dialog.js';
 import { label } from '../parts.js';
 import { table } from '../table.js';
 import { bytes, lasting, none } from '../text.js';
@@ -37,7 +36,7 @@ const breakable = name => name.split(/(?<=\.)|(?=[A-Z])/).map(piece => html`${pi
  */
 export function settingsTable(page, { caption, settings, path, empty }) {
   const edit = s => html`<button type="button" aria-label=${`Edit ${s.name}`}
-    @click=${() => page.act(() => editSetting(path, s))}>Edit</button>`;
+    @click=${() => editSetting(path, s)}>Edit</button>`;
   return table(page, {
     caption, empty, class: 'wrapping', key: s => s.name,
     rows: settings.toSorted((a, b) => rank(a) - rank(b)),
@@ -53,17 +52,18 @@ export function settingsTable(page, { caption, settings, path, empty }) {
 }
 
 function editSetting(path, setting) {
-  const save = values => ({ settings: { [setting.name]: values.reset ? null : values.value.trim() } });
+  function requests(values) {
+    const value = values.reset ? null : values.value.trim();
+    // Saving the default value unchanged would override it, so that it no longer follows the default.
+    return value === setting.value ? [] : { method: 'PATCH', path, body: { settings: { [setting.name]: value } } };
+  }
   return ask({
     title: `Edit ${setting.name}`, text: setting.description, action: 'Save',
     fields: [
-      { name: 'value', label: 'Value', value: setting.value, when: values => !values.reset,
+      { name: 'value', label: 'Value', value: setting.value, required: setting.default !== '', when: values => !values.reset,
         help: values => readable(setting.name, values.value) },
       { name: 'reset', type: 'checkbox', label: 'Reset to the default', help: setting.default, when: () => setting.overridden },
     ],
-    async run(values) {
-      await patch(path, save(values));
-      report(`Updated ${setting.name}.`);
-    },
+    requests, done: `Updated ${setting.name}.`,
   });
 }

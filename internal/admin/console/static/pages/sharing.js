@@ -1,12 +1,12 @@
 // Topics and streams that are shared between protocols: the list of all of them, and the section on an object's page.
 import { html, nothing } from '../lit/lit-html.js';
-import { get as request, post, remove } from '../api.js';
-import { ask, report } from '../dialog.js';
+import { get as request } from '../api.js';
+import { ask } from '../dialog.js';
 import { notice, section } from '../parts.js';
 import { descriptions, protocols, queueProtocol } from '../protocols.js';
 import { ask as query, toObject } from '../route.js';
 import { table } from '../table.js';
-import { count, withoutFlags } from '../text.js';
+import { count } from '../text.js';
 import { loadAllowed } from './allowed.js';
 import { objectTabs } from './objects.js';
 
@@ -44,7 +44,7 @@ const ownerLink = owner => html`<a href=${toObject(owner)}>${owner.name}</a> <sm
 
 function shareColumns(page, editable) {
   const product = s => protocols[parseName(s.with).protocol];
-  const stop = s => html`<button type="button" class="quiet" @click=${() => page.act(() => unshare(s))}
+  const stop = s => html`<button type="button" class="quiet" @click=${() => unshare(s)}
     aria-label=${`Unshare ${parseName(s.name).name} from ${product(s)}`}>Unshare</button>`;
   return [
     { name: 'Shared with', cell: s => html`${product(s)} <small>as</small> ${parseName(s.with).name}` },
@@ -98,20 +98,19 @@ export async function share(object) {
   const targetFields = p => [
     { name: `with-${p}`, type: 'checkbox', label: `Share with ${protocols[p]} clients`,
       when: values => targets(values).includes(p) },
-    { name: `as-${p}`, label: `Name for ${protocols[p]} clients`, placeholder: 'The same name',
+    { name: `as-${p}`, label: `Name for ${protocols[p]} clients`, placeholder: 'The same name', isName: true,
       when: values => selected(values).includes(p) },
   ];
   await ask({
     title: object ? `Share ${object.name}` : 'Share a topic or stream', action: 'Share',
     text: 'Clients of each protocol produce and consume the same messages. Each protocol has its own permissions.',
     fields: [...(object ? [] : await ownerFields()), ...Object.keys(protocols).flatMap(targetFields)],
-    async run(values) {
+    requests(values) {
       const { protocol, name } = ownerOf(values);
       const body = { with: selected(values).map(p => `${p}/${values[`as-${p}`]}`) };
-      await post('trine/v1/shared' + query({ name: `${protocol}/${name}` }), body)
-        .catch(e => { throw new Error(withoutFlags(e.message)); });
-      report(`Shared "${name}".`);
+      return body.with.length ? { method: 'POST', path: 'trine/v1/shared' + query({ name: `${protocol}/${name}` }), body } : [];
     },
+    done: (_, values) => `Shared "${ownerOf(values).name}".`,
   });
 }
 
@@ -120,6 +119,7 @@ function unshare(s) {
   return ask({
     title: `Stop sharing ${parseName(s.name).name}`, action: 'Unshare', danger: true,
     text: `${protocols[other.protocol]} clients will see "${other.name}" as deleted. No messages are deleted.`,
-    run: () => remove('trine/v1/shared' + query({ name: s.name, with: other.protocol })),
+    requests: () => ({ method: 'DELETE', path: 'trine/v1/shared' + query({ name: s.name, with: other.protocol }) }),
+    done: `Stopped sharing with ${protocols[other.protocol]} clients.`,
   });
 }

@@ -1,11 +1,11 @@
 // Shovels, which move messages between queues and brokers.
 import { html, nothing } from '../lit/lit-html.js';
-import { get as call, maybe, part, post, put, remove } from '../api.js';
+import { part, remove } from '../api.js';
 import { ask, report } from '../dialog.js';
 import { adminTabs, filter, nothingYet, pairs, state } from '../parts.js';
 import { table } from '../table.js';
 import { count, none } from '../text.js';
-import { hostNames } from './exchanges.js';
+import { editShovel, localVHost } from './shovelform.js';
 
 export const title = 'Shovels';
 
@@ -29,8 +29,8 @@ function end(shovel, side) {
   let target = 'Original exchange';
   if (exchange !== undefined) target = `Exchange ${exchange || '(default)'}`;
   if (queue) target = `Queue ${queue}`;
-  const local = /^amqps?:\/\/(?:\/(.*))?$/.exec(uri);
-  const place = local ? `this cluster, ${decodeURIComponent(local[1] ?? '/')}` : uri;
+  const vhost = localVHost(uri);
+  const place = vhost === undefined ? uri : `this cluster, ${vhost}`;
   return html`${target}<div><small>${place}</small></div>`;
 }
 
@@ -44,17 +44,19 @@ const nameCell = s => html`${s.name} <small>${s.vhost}</small>
 function actions(page, shovel) {
   const button = (label, action) => html`<button type="button" aria-label=${`${label} ${shovel.name}`}
     @click=${() => page.act(() => action(shovel))}>${label}</button>`;
+  const edit = () => editShovel(page, shovel);
   const stopped = shovel.state === 'stopped';
   const mayChange = page.may('policymaker');
   return html`<div class="buttons">${button('Details', showDetails)}
     ${stopped ? nothing : button('Restart', restart)}
     ${stopped && mayChange && shovel.src_uri ? button('Start', start) : nothing}
+    ${mayChange ? button('Edit', edit) : nothing}
     ${mayChange ? button('Delete', confirmDelete) : nothing}</div>`;
 }
 
 export const view = (shovels, page) => html`
   <div class="head"><h1 tabindex="-1">${title}</h1>${page.may('policymaker') ? html`<div class="buttons">
-    <button type="button" class="main" @click=${() => page.act(create)}>Create shovel</button></div>` : nothing}</div>
+    <button type="button" class="main" @click=${() => page.act(() => editShovel(page))}>Create shovel</button></div>` : nothing}</div>
   ${adminTabs(page)}
   <div class="tools">${filter(page, 'name', 'Name')}</div>
   ${table(page, {
@@ -99,10 +101,8 @@ function start(shovel) {
     title: `Start shovel ${shovel.name}`, action: 'Start shovel',
     text: html`<p>It will move messages with your permissions. Messages leave a source queue when they are moved.</p>
       ${pairs({ Source: end(shovel, 'src'), Destination: end(shovel, 'dest') })}`,
-    async run() {
-      await post(`parameters/shovel/${path(shovel)}/start`);
-      report(`Started shovel "${shovel.name}".`);
-    },
+    requests: () => ({ method: 'POST', path: `parameters/shovel/${path(shovel)}/start` }),
+    done: `Started shovel "${shovel.name}".`,
   });
 }
 
@@ -111,67 +111,7 @@ function confirmDelete(shovel) {
   return ask({
     title: `Delete shovel ${shovel.name}`, action: 'Delete shovel', danger: true,
     text: 'It stops moving messages. Its queues and their messages remain.',
-    async run() {
-      await remove(`parameters/shovel/${path(shovel)}`);
-      report(`Deleted shovel "${shovel.name}".`);
-    },
-  });
-}
-
-/**
- * Returns the form's fields for the source or the destination.
- * @param {'src'|'dest'} side
- * @param {string} label
- */
-function endFields(side, label) {
-  const is = type => values => values[`${side}-type`] === type;
-  return [
-    { name: `${side}-uri`, label: `${label} URI`, placeholder: 'amqps://user:password@host/vhost',
-      help: 'Leave it empty for this cluster.' },
-    { name: `${side}-type`, label: `${label} type`, value: 'queue', options: [['queue', 'Queue'], ['exchange', 'Exchange']] },
-    { name: `${side}-queue`, label: `${label} queue`, required: true, when: is('queue') },
-    { name: `${side}-exchange`, label: `${label} exchange`, required: side === 'src', when: is('exchange'),
-      help: side === 'dest' && 'Leave it empty to keep the exchange of each message.' },
-    { name: `${side}-exchange-key`, label: side === 'src' ? 'Binding key' : 'Routing key', when: is('exchange') },
-  ];
-}
-
-const ackModes = [['on-confirm', 'After the destination confirms (no loss)'],
-  ['on-publish', 'After sending (may lose messages)'], ['no-ack', 'On delivery (may lose messages)']];
-
-/**
- * Converts the form's values to a shovel's definition.
- * @param {Record<string, any>} values
- */
-function definition(values) {
-  const value = { 'ack-mode': values['ack-mode'], 'src-delete-after': values.once ? 'queue-length' : 'never',
-    'dest-add-forward-headers': values.headers };
-  for (const side of ['src', 'dest']) {
-    value[`${side}-uri`] = values[`${side}-uri`].trim() || `amqp:///${part(values.vhost)}`;
-    const keys = values[`${side}-type`] === 'queue' ? ['queue'] : ['exchange', 'exchange-key'];
-    for (const key of keys) value[`${side}-${key}`] = values[`${side}-${key}`] || undefined;
-  }
-  return value;
-}
-
-async function create() {
-  const hosts = await hostNames();
-  return ask({
-    title: 'Create a shovel', action: 'Create shovel', columns: true,
-    fields: [
-      { name: 'name', label: 'Name', required: true },
-      { name: 'vhost', label: 'Virtual host', options: hosts, value: hosts.includes('/') ? '/' : hosts[0] },
-      ...endFields('src', 'Source'), ...endFields('dest', 'Destination'),
-      { name: 'once', type: 'checkbox', label: 'Delete the shovel after it has moved the current messages',
-        when: values => values['src-type'] === 'queue' },
-      { name: 'ack-mode', label: 'Acknowledge at the source', options: ackModes, value: 'on-confirm', group: 'Advanced' },
-      { name: 'headers', type: 'checkbox', label: 'Add the x-shovelled header', group: 'Advanced' },
-    ],
-    async run(values) {
-      const url = `parameters/shovel/${path(values)}`;
-      if (await maybe(call(url))) throw new Error(`Shovel "${values.name}" already exists.`);
-      await put(url, { value: definition({ ...values, once: values.once && values['src-type'] === 'queue' }) });
-      report(`Created shovel "${values.name}".`);
-    },
+    requests: () => ({ method: 'DELETE', path: `parameters/shovel/${path(shovel)}` }),
+    done: `Deleted shovel "${shovel.name}".`,
   });
 }

@@ -1,13 +1,13 @@
 // Creating, configuring and deleting topics. Each protocol describes its forms (see protocol.TopicForms).
-import { html, nothing } from '../lit/lit-html.js';
-import { get, maybe, patch, post, remove } from '../api.js';
-import { ask, report } from '../dialog.js';
+import { html } from '../lit/lit-html.js';
+import { get, maybe } from '../api.js';
+import { ask } from '../dialog.js';
 import { facts, filter, nothingYet } from '../parts.js';
 import { descriptions, protocols, topicProtocols } from '../protocols.js';
 import { ask as query, to, toObject } from '../route.js';
-import { several } from '../text.js';
 import { mayOnTopic } from './allowed.js';
 import { fieldValue, pairsField, typedField, withPairs } from './fields.js';
+import { nameField } from './names.js';
 import { settingsTable } from './settings.js';
 
 /** Returns the forms of a protocol, or undefined if the console cannot manage its topics. */
@@ -43,22 +43,22 @@ function requestBody(fields, entered) {
 export async function newTopic(choices) {
   const fieldsOf = protocol => formsOf(protocol).create.map(field =>
     ({ ...formField(field), name: `${protocol}/${field.name}`, when: values => values.protocol === protocol }));
-  const address = await ask({
+  await ask({
     title: 'Create a topic', action: 'Create topic', columns: true,
     fields: [
-      { name: 'name', label: 'Name', required: true },
+      nameField,
       { name: 'protocol', label: 'Protocol', options: choices.map(p => [p, protocols[p]]), value: choices[0] },
       ...choices.flatMap(fieldsOf),
       pairsField({ name: 'other', label: 'Other settings', noun: 'setting' }),
     ],
-    async run(values) {
+    requests(values) {
       const { protocol, name } = values;
       const body = requestBody(formsOf(protocol).create, field => values[`${protocol}/${field.name}`]);
-      await post(endpoint(protocol), { ...body, name, settings: withPairs(body.settings, values.other) });
-      return toObject({ protocol, name });
+      return { method: 'POST', path: endpoint(protocol), body: { ...body, name, settings: withPairs(body.settings, values.other) } };
     },
+    done: (_, values) => `Created topic "${values.name}".`,
+    next: ({ protocol, name }) => toObject({ protocol, name }),
   });
-  if (address) location.hash = address;
 }
 
 /** Returns the items of a topic's menu that open its protocol's forms. */
@@ -77,26 +77,20 @@ async function changeTopic(topic, form) {
     title: `${form.title}: ${topic.name}`, text: form.text, action: form.title,
     fields: form.fields.map(field =>
       ({ ...formField(field), value: current[field.name] ?? field.options?.[0][0], placeholder: undefined, required: true })),
-    async run(values) {
-      await patch(path, requestBody(form.fields, field => values[field.name]));
-      report(`Updated topic "${topic.name}".`);
-    },
+    requests: values => ({ method: 'PATCH', path, body: requestBody(form.fields, field => values[field.name]) }),
+    done: `Updated topic "${topic.name}".`,
   });
 }
 
 /** Deletes a topic once the user has typed its name. */
-export async function deleteTopic(topic) {
-  const messages = topic.stored === undefined ? 'all of its messages' : several(topic.stored, 'message');
-  const groups = topic.group_list?.length;
-  const deleted = await ask({
-    title: `Delete topic ${topic.name}`, action: 'Delete topic', danger: true, type: topic.name,
-    text: html`<p>This permanently deletes the topic and ${messages}.
-      ${groups ? `It is used by ${several(groups, 'consumer group')}.` : nothing}
-      ${topic.shared_with?.length ? 'It also disappears from the protocols that it is shared with.' : nothing}</p>`,
-    run: () => remove(endpoint(topic.protocol, topic.name)),
-  });
-  if (deleted !== undefined) location.hash = to('queues', { protocol: topic.protocol });
-}
+export const deleteTopic = topic => ask({
+  title: `Delete topic ${topic.name}`, action: 'Delete topic', type: topic.name,
+  text: `This permanently deletes the topic and its messages.${
+    topic.shared_with?.length ? ' It also disappears from the protocols that it is shared with.' : ''}`,
+  requests: () => ({ method: 'DELETE', path: endpoint(topic.protocol, topic.name) }),
+  done: `Deleted topic "${topic.name}".`,
+  next: () => to('queues', { protocol: topic.protocol }),
+});
 
 /** Loads a topic's configuration for settingsView. If it is unavailable, the result has only the reason. */
 export async function loadSettings(load, { protocol, name }) {

@@ -1,7 +1,6 @@
 // Kafka's open transactions and RocketMQ's pending half messages.
 import { html, nothing } from '../lit/lit-html.js';
-import { remove } from '../api.js';
-import { ask, report } from '../dialog.js';
+import { ask } from '../dialog.js';
 import { filter, notice, nothingYet, pairs, state } from '../parts.js';
 import { protocols } from '../protocols.js';
 import { ask as query, toGroup } from '../route.js';
@@ -27,7 +26,7 @@ function actions(page, t) {
   return html`<div class="buttons">
     <button type="button" aria-label=${`Details of ${t.id}`} @click=${() => showDetails(t)}>Details</button>
     ${t.may_abort ? html`<button type="button" aria-label=${`Abort ${t.id}`}
-      @click=${() => page.act(() => abort(t))}>Abort</button>` : nothing}</div>`;
+      @click=${() => abort(t)}>Abort</button>` : nothing}</div>`;
 }
 
 export const view = (list, page) => html`
@@ -81,9 +80,7 @@ function abort(t) {
   return ask({
     title: `Abort transaction ${t.id}`, action: 'Abort transaction', danger: true,
     text: html`<p>It has been ${t.state} for ${lasting(t.age_ms)}. ${consequence(t)}</p>`,
-    async run() {
-      await remove('trine/v1/transaction' + query({ protocol: t.protocol, id: t.id, started: t.started }));
-      report(`Aborted transaction "${t.id}".`);
-    },
+    requests: () => ({ method: 'DELETE', path: 'trine/v1/transaction' + query({ protocol: t.protocol, id: t.id, started: t.started }) }),
+    done: `Aborted transaction "${t.id}".`,
   });
 }

@@ -48,7 +48,7 @@ async function follow(transfer, id, onLost) {
 export function download(selection) {
   const id = newID();
   const link = document.createElement('a');
-  link.href = `api/trine/v1/backup/download?id=${id}&${selection}`;
+  link.href = `api/trine/v1/backup/download?${new URLSearchParams([['id', id], ...selection])}`;
   link.download = '';
   link.click();
   const transfer = transfers.download = {};
@@ -90,14 +90,14 @@ const headBytes = 1 << 10; // see backup/inspect.go
 const tailSizes = [1 << 20, 8 << 20, 64 << 20];
 
 /**
- * Returns the contents of a backup file (backup.Report). Only the ends of the file are sent.
+ * Returns the contents of a backup file (backup.Report), and the excerpt with its ends, which is all that is sent.
  * @param {File} file
  */
 export async function inspect(file) {
   for (const tail of tailSizes) {
     const excerpt = new Blob([file.slice(0, headBytes), file.slice(Math.max(headBytes, file.size - tail))]);
     try {
-      return await post(`trine/v1/backup/inspect?size=${file.size}`, excerpt);
+      return { report: await post(`trine/v1/backup/inspect?size=${file.size}`, excerpt), excerpt };
     } catch (problem) {
       if (problem.status !== 416) throw problem;
     }

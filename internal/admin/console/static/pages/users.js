@@ -1,12 +1,12 @@
 // Who may use the broker.
 import { html } from '../lit/lit-html.js';
-import { get as call, maybe, part, put } from '../api.js';
+import { part } from '../api.js';
 import { ask } from '../dialog.js';
 import { adminTabs, filter, nothingYet } from '../parts.js';
 import { rabbit, to } from '../route.js';
 import { table } from '../table.js';
 import { blockedPath, blockedUsers, blockUser } from './blockedusers.js';
-import { hostNames } from './exchanges.js';
+import { hostNames, nameField } from './names.js';
 
 export const title = 'Users';
 
@@ -15,15 +15,14 @@ export async function load(get, { query }) {
   return { list, blocked: blocked.items };
 }
 
-/** What a tag lets a user do here; clients need none. */
-export const roles = [['', 'None (for applications)'], ['management', 'management: view own virtual hosts'],
-  ['policymaker', 'policymaker: also manage their policies'], ['monitoring', 'monitoring: view everything'],
-  ['administrator', 'administrator: full access']];
+/** The tags that give access to the console, with their descriptions. Applications need none. */
+export const roles = { management: 'view own virtual hosts', policymaker: 'also manage their policies', monitoring: 'view everything',
+  administrator: 'full access' };
 
 export const view = ({ list, blocked }, page) => html`
   <div class="head"><h1 tabindex="-1">Users</h1><div class="buttons">
-    <button type="button" @click=${() => blockUser(page)}>Block user</button>
-    <button type="button" class="main" @click=${make}>Create user</button></div></div>
+    <button type="button" @click=${() => blockUser()}>Block user</button>
+    <button type="button" class="main" @click=${createUser}>Create user</button></div></div>
   ${adminTabs(page)}
   <div class="tools">${filter(page, 'name', 'Name')}</div>
   ${table(page, {
@@ -36,20 +35,23 @@ export const view = ({ list, blocked }, page) => html`
   })}
   ${blockedUsers(page, blocked)}`;
 
-async function make() {
-  const hosts = await hostNames();
-  const made = await ask({
+async function createUser() {
+  const fullAccess = vhost => ({ vhost, configure: '.*', write: '.*', read: '.*' });
+  await ask({
     title: 'Create a user', action: 'Create user',
-    fields: [{ name: 'name', label: 'Name', required: true },
+    fields: [
+      nameField,
       { name: 'password', label: 'Password', type: 'password', required: true, autocomplete: 'new-password' },
-      { name: 'tag', label: 'Console access', options: roles },
-      { name: 'vhost', label: 'Grant full access to virtual host', options: [['', 'None'], ...hosts.map(h => [h, h])], value: hosts[0] }],
-    run: async v => {
-      if (await maybe(call(`users/${part(v.name)}`))) throw new Error(`User "${v.name}" already exists.`);
-      await put(`users/${part(v.name)}`, { password: v.password, tags: v.tag });
-      if (v.vhost) await put(`permissions/${part(v.vhost)}/${part(v.name)}`, { configure: '.*', write: '.*', read: '.*' });
-      return to('users', v.name);
-    },
+      { name: 'tag', label: 'Console access',
+        options: [['', 'None (for applications)'], ...Object.entries(roles).map(([tag, text]) => [tag, `${tag}: ${text}`])] },
+      { name: 'vhost', label: 'Grant full access to virtual host', options: [['', 'None'], ...await hostNames()],
+        help: "You can add restricted permissions on the user's page." },
+    ],
+    requests: values => ({
+      method: 'PUT', path: `users/${part(values.name)}?mode=create`,
+      body: { password: values.password, tags: values.tag, permissions: values.vhost ? [fullAccess(values.vhost)] : undefined },
+    }),
+    done: (_, values) => `Created user "${values.name}".`,
+    next: values => to('users', values.name),
   });
-  if (made) location.hash = made;
 }

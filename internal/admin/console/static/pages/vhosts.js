@@ -1,22 +1,23 @@
 // Virtual hosts: parts of the broker with their own queues, exchanges and permissions.
 import { html, nothing } from '../lit/lit-html.js';
-import { get as call, maybe, part, put } from '../api.js';
+import { part } from '../api.js';
 import { ask } from '../dialog.js';
 import { adminTabs, filter, label, nothingYet } from '../parts.js';
 import { rabbit, to } from '../route.js';
 import { table } from '../table.js';
 import { count, rate } from '../text.js';
+import { nameField } from './names.js';
 
 export const title = 'Virtual hosts';
 
 export const load = (get, { query }) => get('vhosts' + rabbit(query));
 
-/** What new queues are that do not say it. */
+/** The choices for the type of a queue that is declared without one. */
 export const queueTypes = [['classic', 'Classic queue'], ['quorum', 'Quorum queue'], ['stream', 'Stream']];
 
 export const view = (list, page) => html`
   <div class="head"><h1 tabindex="-1">Virtual hosts</h1>${page.may('administrator')
-    ? html`<div class="buttons"><button type="button" class="main" @click=${make}>Create virtual host</button></div>` : nothing}</div>
+    ? html`<div class="buttons"><button type="button" class="main" @click=${createVHost}>Create virtual host</button></div>` : nothing}</div>
   ${adminTabs(page)}
   <div class="tools">${filter(page, 'name', 'Name')}</div>
   ${table(page, {
@@ -32,16 +33,12 @@ export const view = (list, page) => html`
     ],
   })}`;
 
-async function make() {
-  const made = await ask({
-    title: 'Create a virtual host', action: 'Create virtual host',
-    fields: [{ name: 'name', label: 'Name', required: true }, { name: 'description', label: 'Description' },
-      { name: 'type', label: 'Default queue type', options: queueTypes }],
-    run: async v => {
-      if (await maybe(call(`vhosts/${part(v.name)}`))) throw new Error(`Virtual host "${v.name}" already exists.`);
-      await put(`vhosts/${part(v.name)}`, { description: v.description, default_queue_type: v.type });
-      return to('vhosts', v.name);
-    },
-  });
-  if (made) location.hash = made;
-}
+const createVHost = () => ask({
+  title: 'Create a virtual host', action: 'Create virtual host',
+  fields: [nameField, { name: 'description', label: 'Description' }, { name: 'type', label: 'Default queue type', options: queueTypes }],
+  requests: values => ({
+    method: 'PUT', path: `vhosts/${part(values.name)}?mode=create`, body: { description: values.description, default_queue_type: values.type },
+  }),
+  done: (_, values) => `Created virtual host "${values.name}".`,
+  next: values => to('vhosts', values.name),
+});
