@@ -3,9 +3,9 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"maps"
 	"net/http"
 	"net/url"
+	"reflect"
 	"time"
 
 	"trine/internal/core"
@@ -149,9 +149,14 @@ func askAuditFiles(ctx context.Context, nodes *auth.Nodes, n core.NodeInfo, quer
 	return log, err
 }
 
-// forwardedFilter decodes the query of another node. One of the previous release also forwards empty parameters.
+// forwardedFilter decodes the query of another node, which also has the parameters of its signature. A node of the
+// previous release forwards empty parameters too.
 func forwardedFilter(r *http.Request) (*AuditFilter, error) {
-	query, decoded := r.URL.Query(), new(auditExportQuery)
-	maps.DeleteFunc(query, func(_ string, values []string) bool { return values[0] == "" })
-	return &decoded.AuditFilter, httpjson.DecodeQuery(query.Encode(), decoded)
+	query, filter := url.Values{}, new(AuditFilter)
+	for _, field := range httpjson.Parameters(reflect.TypeFor[AuditFilter](), "query") {
+		if name := httpjson.NameOf(field, "query"); r.URL.Query().Get(name) != "" {
+			query[name] = r.URL.Query()[name]
+		}
+	}
+	return filter, httpjson.DecodeQuery(query.Encode(), filter)
 }
