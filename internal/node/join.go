@@ -10,6 +10,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -104,6 +105,7 @@ func (n *Node) joinOnce(refusals *shut) (f found, waits, err error) {
 		}
 	}
 	if f.cluster != 0 {
+		n.checkOwnAddress(f.addresses)
 		return f, nil, nil
 	}
 	if len(empty) == len(ids)+1 {
@@ -118,6 +120,22 @@ func (n *Node) joinOnce(refusals *shut) (f found, waits, err error) {
 		return found{}, nil, n.cfg.NoCluster // nobody there has one
 	}
 	return f, errors.Join(problems...), nil
+}
+
+// IDAtOtherAddress is logged by a new node whose ID the cluster associates with another address.
+const IDAtOtherAddress = "the cluster has another address for this node ID"
+
+// checkOwnAddress warns if a peer will dial this node at another IP address than its own. That can be a deliberate route,
+// but usually a new machine has reused the ID of a lost one, and then it never gets a connection.
+func (n *Node) checkOwnAddress(known []core.NodeAddress) {
+	own, ownErr := netip.ParseAddrPort(n.cfg.Advertise)
+	for _, a := range known {
+		dialed, err := netip.ParseAddrPort(a.Address)
+		if a.Node == n.self.Node && ownErr == nil && err == nil && dialed.Addr() != own.Addr() && !own.Addr().IsUnspecified() {
+			n.log.Warn(IDAtOtherAddress, "dialed", a.Address, "own", n.cfg.Advertise,
+				"hint", "give this node an unused ID and an empty data directory, or correct --peers on the other nodes and restart them")
+		}
+	}
 }
 
 // form derives the cluster that all these nodes form: each of them the same.

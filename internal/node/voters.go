@@ -86,6 +86,13 @@ func Formed(dir string) bool {
 	return err == nil
 }
 
+// FormedWithPeers reports whether a directory is that of a node whose cluster had other nodes when it formed or joined it.
+func FormedWithPeers(dir string) bool {
+	text, _ := os.ReadFile(filepath.Join(dir, votersName)) // an unreadable file has no voters
+	f, _ := decodeVoters(text)
+	return len(f.voters) > 1
+}
+
 // readVoters gives what writeVoters wrote, or nothing where there is no file.
 func readVoters(disk vfs.FS, dir string) (found, error) {
 	name := path.Join(dir, votersName)

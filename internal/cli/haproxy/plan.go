@@ -2,6 +2,7 @@ package haproxy
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -123,10 +124,26 @@ func (p *plan) chooseAddresses(cluster []admin.NodeListeners) error {
 	}
 	p.bind = cmp.Or(p.bind, p.address)
 	var err error
-	if p.source, err = netip.ParseAddr(p.bind); err != nil {
-		return fmt.Errorf("%s is a host name: specify HAProxy's IP address with --bind, or use --container", p.address)
+	if p.source, err = netip.ParseAddr(p.bind); err == nil {
+		return nil
 	}
+	if p.source, err = Resolve(p.bind); err != nil {
+		return fmt.Errorf("%w; specify HAProxy's IP address with --bind, or use --container", err)
+	}
+	p.bind = p.source.String()
 	return nil
+}
+
+// Resolve returns the only IPv4 address of a load balancer's DNS name.
+func Resolve(name string) (netip.Addr, error) {
+	addresses, err := net.DefaultResolver.LookupNetIP(context.Background(), "ip4", name)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	if addresses = slices.Compact(addresses); len(addresses) != 1 {
+		return netip.Addr{}, fmt.Errorf("%s has several addresses: %v", name, addresses)
+	}
+	return addresses[0].Unmap(), nil
 }
 
 // assumeSettings returns the settings of model, with the host that n has advertised.

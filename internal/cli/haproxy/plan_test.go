@@ -74,23 +74,24 @@ func TestUnsuitableSettingsAreReported(t *testing.T) {
 		change       change // of node 2
 		warning, err string
 	}{
-		"recommended settings":     {change: func(*admin.NodeListeners) {}},
-		"without PROXY protocol":   {change: noProxy},
-		"down":                     {change: func(n *admin.NodeListeners) { n.Settings = nil }, warning: "node 2 is down"},
-		"no --load-balancer":       {change: advertise("load-balancer", ""), warning: "does not have --load-balancer " + shared},
-		"own Kafka address":        {change: advertise("kafka", "other:9092"), warning: "remove --kafka-advertised-listeners"},
-		"own RocketMQ address":     {change: advertise("rocket", "other:10911"), warning: "remove --rocketmq-advertise"},
-		"local listener":           {change: listener(1, "127.0.0.1:1883"), warning: "only local connections: --mqtt"},
-		"all addresses":            {change: listener(0, "0.0.0.0:5672"), warning: "HAProxy cannot run on its machine"},
-		"anonymous":                {change: anonymous, warning: "--anonymous-from 10.0.0.0/24 may admit"},
-		"anonymous in a container": {options: options{container: true}, change: anonymous, warning: "may admit"},
-		"local HTTP":               {change: listener(4, "127.0.0.1:15672"), err: "cannot check node 2"},
-		"port conflict":            {change: advertise("kafka", shared+":9192"), err: "both need port 9192"},
-		"loopback source":          {options: options{bind: "127.0.0.9"}, change: noProxy, err: "as local"},
-		"IPv6 source":              {options: options{bind: "fd00::1"}, change: noProxy, err: "same IP version"},
-		"name without --bind":      {options: options{address: "mq.example.com"}, change: noProxy, err: "with --bind"},
-		"shared --advertise":       {change: func(n *admin.NodeListeners) { n.Settings.Listeners[0].Host = shared }, err: "no address of its own"},
-		"line break in a host":     {change: func(n *admin.NodeListeners) { n.Settings.Listeners[0].Host = "a\nb" }, err: "no address of its own"},
+		"recommended settings":         {change: func(*admin.NodeListeners) {}},
+		"without PROXY protocol":       {change: noProxy},
+		"down":                         {change: func(n *admin.NodeListeners) { n.Settings = nil }, warning: "node 2 is down"},
+		"no --load-balancer":           {change: advertise("load-balancer", ""), warning: "does not have --load-balancer " + shared},
+		"own Kafka address":            {change: advertise("kafka", "other:9092"), warning: "remove --kafka-advertised-listeners"},
+		"own RocketMQ address":         {change: advertise("rocket", "other:10911"), warning: "remove --rocketmq-advertise"},
+		"local listener":               {change: listener(1, "127.0.0.1:1883"), warning: "only local connections: --mqtt"},
+		"all addresses":                {change: listener(0, "0.0.0.0:5672"), warning: "HAProxy cannot run on its machine"},
+		"anonymous":                    {change: anonymous, warning: "--anonymous-from 10.0.0.0/24 may admit"},
+		"anonymous in a container":     {options: options{container: true}, change: anonymous, warning: "may admit"},
+		"local HTTP":                   {change: listener(4, "127.0.0.1:15672"), err: "cannot check node 2"},
+		"port conflict":                {change: advertise("kafka", shared+":9192"), err: "both need port 9192"},
+		"loopback source":              {options: options{bind: "127.0.0.9"}, change: noProxy, err: "as local"},
+		"IPv6 source":                  {options: options{bind: "fd00::1"}, change: noProxy, err: "same IP version"},
+		"name without an address":      {options: options{address: "mq.onion"}, change: noProxy, err: "with --bind"}, // never sent to DNS
+		"name of the loopback address": {options: options{address: "localhost"}, change: noProxy, err: "as local"},
+		"shared --advertise":           {change: func(n *admin.NodeListeners) { n.Settings.Listeners[0].Host = shared }, err: "no address of its own"},
+		"line break in a host":         {change: func(n *admin.NodeListeners) { n.Settings.Listeners[0].Host = "a\nb" }, err: "no address of its own"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := cluster("10.0.0.%d")

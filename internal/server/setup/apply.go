@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
+	"trine/internal/node"
 	"trine/internal/util/atomicfile"
 )
 
@@ -80,18 +82,44 @@ func (p *plan) awaitHAProxy() error {
 	return nil
 }
 
-// awaitNode reports whether the node has begun to serve. It returns an error if the node exits instead.
+// awaitNode reports whether the node has begun to serve. It returns an error if the node exits instead, or if its ID is
+// wrong, which the node itself only logs.
 func (p *plan) awaitNode() (serving bool, err error) {
-	for waited := time.Duration(0); waited < nodeWait; waited += pollInterval {
+	for waited := time.Duration(0); waited < nodeWait && !serving; waited += pollInterval {
 		state, err := p.host.property(nodeUnit, "SubState")
-		if err != nil || state == "running" {
-			return err == nil, err
+		if err != nil {
+			return false, err
 		}
 		if state == "auto-restart" || state == "failed" {
 			log, _ := p.host.run("journalctl", "--unit", nodeUnit, "--identifier", "trine", "--lines", "1", "--output", "cat")
 			return false, fmt.Errorf("the node failed to start; see journalctl -u trine\n%s", strings.TrimSpace(log))
 		}
-		p.host.sleep(pollInterval)
+		if serving = state == "running"; !serving {
+			p.host.sleep(pollInterval)
+		}
 	}
-	return false, nil
+	if p.hasData {
+		return serving, nil
+	}
+	return serving, p.checkNodeID(serving)
+}
+
+// checkNodeID searches the log of a new node for signs that the other nodes know it by another ID.
+func (p *plan) checkNodeID(serving bool) error {
+	invocation, err := p.host.property(nodeUnit, "InvocationID")
+	if err != nil {
+		return err
+	}
+	log, _ := p.host.run("journalctl", "_SYSTEMD_INVOCATION_ID="+invocation, "--output", "cat") // it is only a hint
+	for line := range strings.Lines(log) {
+		switch {
+		case strings.Contains(line, node.IDAtOtherAddress):
+			return fmt.Errorf("another machine was node %d before. Run systemctl stop trine, move %s away, and run this command "+
+				"with an unused ID, such as %d=%s\n%s", p.Node, dataDir, slices.Max(p.ids())+1, p.Address(), strings.TrimSpace(line))
+		case !serving && strings.Contains(line, "node ID mismatch"):
+			return fmt.Errorf("the machines disagree about their node IDs; run this command with the same --nodes, in the same "+
+				"order, on all of them\n%s", strings.TrimSpace(line))
+		}
+	}
+	return nil
 }

@@ -48,7 +48,8 @@ func Command(planned func(file string) ([]admin.NodeListeners, error)) *cobra.Co
 	f := cmd.Flags()
 	f.StringSliceVar(&o.nodes, "nodes", nil, "IP addresses of all machines, in the same order on each; their node IDs count up "+
 		"from 1, or from an entry such as 4=10.0.0.4")
-	f.StringVar(&o.address, "address", "", "floating address for clients: an unused IPv4 address in the machines' subnet (default: no load balancer)")
+	f.StringVar(&o.address, "address", "", "floating address for clients: an unused IPv4 address in the machines' subnet, or its DNS name "+
+		"(default: no load balancer)")
 	f.BoolVar(&o.dryRun, "dry-run", false, "show the plan without changing anything")
 	f.BoolVarP(&o.yes, "yes", "y", false, "do not ask for confirmation")
 	return cmd

@@ -61,6 +61,8 @@ func (p *plan) checkNode() error {
 	switch {
 	case file.origin == edited:
 		return p.checkEditedNode(&old)
+	case file.origin == packaged && p.hasData && node.FormedWithPeers(p.host.path(dataDir)):
+		p.needsRestart = true
 	case file.origin == packaged && p.hasData:
 		return fmt.Errorf("%s has the data of a single node, which cannot join another cluster. To discard it, run "+
 			"systemctl stop trine, and move that directory away. To keep it, delete %s, and list this machine first in --nodes", dataDir, nodeFile)
@@ -68,7 +70,6 @@ func (p *plan) checkNode() error {
 		return p.checkMember(&old)
 	case file.origin == missing && p.hasData:
 		p.needsRestart = true
-		return nil
 	}
 	return p.checkPeersWithoutTLS()
 }
@@ -79,14 +80,23 @@ func (p *plan) checkMember(old *nodeSettings) error {
 		return fmt.Errorf("this machine is node %d at %s, but --nodes makes it node %d at %s; to keep its ID, list it as %[1]d=%[2]s",
 			old.Node, old.Bind, p.Node, p.Address())
 	}
-	if old.LoadBalancer != "" && old.LoadBalancer != p.Floating.String() {
+	if old.LoadBalancer != "" && !p.isFloating(old.LoadBalancer) {
 		return fmt.Errorf("this machine was set up with --address %s; to change that on all machines, delete %s first", old.LoadBalancer, nodeFile)
 	}
-	p.needsRestart = old.LoadBalancer == "" && p.balanced()
+	if isName(old.LoadBalancer) && p.name == "" { // clients may depend on the name, for example to verify certificates
+		return fmt.Errorf("this machine was set up with --address %s; specify that name again", old.LoadBalancer)
+	}
+	p.needsRestart = p.balanced() && old.LoadBalancer != p.Balancer()
 	for id, address := range old.peers() {
 		p.needsRestart = p.needsRestart || p.Nodes[id].IsValid() && p.Nodes[id] != address
 	}
 	return p.checkIDs(old)
+}
+
+// isFloating reports whether a name or address stands for the floating address.
+func (p *plan) isFloating(balancer string) bool {
+	address, err := p.host.parseBalancer(balancer)
+	return err == nil && address == p.Floating
 }
 
 // checkIDs catches a list from which a machine was dropped, so that the later ones got other IDs.
@@ -118,8 +128,8 @@ func (p *plan) checkEditedNode(old *nodeSettings) error {
 	if len(old.Peers) == 0 {
 		required = append(required, peers)
 	}
-	if p.balanced() && old.LoadBalancer != p.Floating.String() {
-		required = append(required, fmt.Sprintf(`load-balancer = "%s"`, p.Floating), fmt.Sprintf(`proxy-protocol-from = ["%s"]`, p.Floating))
+	if p.balanced() && !p.isFloating(old.LoadBalancer) {
+		required = append(required, fmt.Sprintf(`load-balancer = "%s"`, p.Balancer()), fmt.Sprintf(`proxy-protocol-from = ["%s"]`, p.Floating))
 	}
 	if len(required) > 0 {
 		return fmt.Errorf("%s was edited, so it is not replaced, but it does not match the flags. Delete it, or set:\n  %s",

@@ -9,11 +9,12 @@ import (
 
 // The paths that more than the templates refer to.
 const (
-	nodeFile    = "/etc/trine/trine.toml"
-	secretFile  = "/etc/trine/secret"
-	haproxyFile = "/etc/haproxy/haproxy.cfg"
-	resetScript = "/etc/keepalived/reset-connections"
-	dataDir     = "/var/lib/trine"
+	nodeFile       = "/etc/trine/trine.toml"
+	secretFile     = "/etc/trine/secret"
+	haproxyFile    = "/etc/haproxy/haproxy.cfg"
+	keepalivedFile = "/etc/keepalived/keepalived.conf"
+	resetScript    = "/etc/keepalived/reset-connections"
+	dataDir        = "/var/lib/trine"
 
 	packagedNodeFile = "/usr/share/trine/trine.toml"
 )
@@ -51,7 +52,7 @@ func (m *Machine) Files() ([]File, error) {
 			{Path: "/etc/trine/conntrack.nft", template: "conntrack.nft", unit: conntrackdUnit, validator: []string{"nft", "--check", "--file"}},
 			{Path: "/etc/conntrackd/conntrackd.conf", template: "conntrackd.conf", unit: conntrackdUnit},
 			{Path: resetScript, template: "reset-connections", Mode: 0o111, validator: []string{"sh", "-n"}},
-			{Path: "/etc/keepalived/keepalived.conf", template: "keepalived.conf", unit: keepalivedUnit,
+			{Path: keepalivedFile, template: "keepalived.conf", unit: keepalivedUnit,
 				validator: []string{"keepalived", "--config-test", "--use-file"}},
 		}...)
 		for _, unit := range []string{conntrackdUnit, haproxyUnit, keepalivedUnit, "nftables"} {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"trine/internal/admin"
+	"trine/internal/cli/haproxy"
 )
 
 // host is the operating system.
@@ -25,6 +26,8 @@ type host struct {
 	installed func(program string) bool
 	run       func(command ...string) (output string, err error)
 	accepts   func(netip.AddrPort) bool // reports whether a TCP port is open
+	resolve   func(name string) (netip.Addr, error)
+	survey    func(*Machine) (survey, error)
 	sleep     func(time.Duration)
 	// planned derives the listeners of all nodes from the configuration file of one.
 	planned func(file string) ([]admin.NodeListeners, error)
@@ -41,7 +44,7 @@ func thisHost(planned func(string) ([]admin.NodeListeners, error)) (*host, error
 		}
 	}
 	os.Setenv("PATH", searchPath)
-	h := &host{root: "/", isRoot: os.Geteuid() == 0, sleep: time.Sleep, planned: planned}
+	h := &host{root: "/", isRoot: os.Geteuid() == 0, sleep: time.Sleep, planned: planned, resolve: haproxy.Resolve, survey: surveySubnet}
 	h.installed = func(program string) bool {
 		_, err := exec.LookPath(program)
 		return err == nil
@@ -145,6 +148,8 @@ func (h *host) checkRequirements(m *Machine) error {
 	tickle := []string{"/usr/libexec/heartbeat/tickle_tcp", "/usr/lib/heartbeat/tickle_tcp"}
 	if i := slices.IndexFunc(tickle, h.exists); i >= 0 {
 		m.Tickle = tickle[i]
+	} else if release, _ := h.read("/etc/os-release"); strings.Contains(release, "noble") { // Ubuntu 24.04 has split the package
+		missing = append(missing, "resource-agents-extra")
 	} else {
 		missing = append(missing, "resource-agents")
 	}

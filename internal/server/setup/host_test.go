@@ -21,7 +21,6 @@ const (
 	threeNodes = "10.0.0.1,10.0.0.2,10.0.0.3"
 	floating   = "10.0.0.100"
 
-	keepalivedFile = "/etc/keepalived/keepalived.conf"
 	conntrackdFile = "/etc/conntrackd/conntrackd.conf"
 )
 
@@ -34,7 +33,9 @@ type fakeHost struct {
 	access     string            // the secret's owner and mode
 	failing    string            // commands that begin with it fail
 	open       []string          // the ports of other machines
-	changes    []string          // the commands that have changed something
+	heard      survey
+	journal    string
+	changes    []string // the commands that have changed something
 }
 
 func newFakeHost(t *testing.T) *fakeHost {
@@ -43,6 +44,13 @@ func newFakeHost(t *testing.T) *fakeHost {
 		addresses: []localAddress{{"eth0", netip.MustParsePrefix("192.168.0.2/24")}, {"ens5", netip.MustParsePrefix("10.0.0.2/24")}},
 		installed: func(string) bool { return true },
 		accepts:   func(at netip.AddrPort) bool { return slices.Contains(h.open, at.String()) },
+		survey:    func(*Machine) (survey, error) { return h.heard, nil },
+		resolve: func(name string) (netip.Addr, error) {
+			if name != "mq.example.test" {
+				return netip.Addr{}, errors.New("no such host")
+			}
+			return netip.MustParseAddr(floating), nil
+		},
 		planned: func(string) ([]admin.NodeListeners, error) {
 			http := admin.Listener{Name: "http", Flag: "http", Address: "10.0.0.2:15672", Host: "10.0.0.2"}
 			return []admin.NodeListeners{{Node: 2, Addresses: map[string]string{"load-balancer": floating},
@@ -73,7 +81,7 @@ func (h *fakeHost) execute(command ...string) (string, error) {
 	case command[0] == "stat":
 		return h.access + "\n", nil
 	case command[0] == "ss" || command[0] == "journalctl":
-		return "output of " + command[0], nil
+		return "output of " + command[0] + h.journal, nil
 	case command[0] == "chown" || command[0] == "chmod":
 		h.access = "trine 600"
 	case strings.HasPrefix(line, "systemctl enable"):

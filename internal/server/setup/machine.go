@@ -1,11 +1,13 @@
 package setup
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,13 +27,18 @@ type Machine struct {
 	Nodes     map[int]netip.Addr // by ID, including this one
 	Interface string
 	Floating  netip.Addr // invalid without a load balancer
+	RouterID  int        // of VRRP
 	Tickle    string     // the path of the program tickle_tcp
 
+	name   string // the DNS name of Floating, if clients use one
 	subnet netip.Prefix
 }
 
 // Address returns the machine's own address.
 func (m *Machine) Address() netip.Addr { return m.Nodes[m.Node] }
+
+// Balancer returns the name or address that clients are told to use.
+func (m *Machine) Balancer() string { return cmp.Or(m.name, m.Floating.String()) }
 
 // Peers returns the value of the setting peers.
 func (m *Machine) Peers() (peers []string) {
@@ -62,8 +69,8 @@ type localAddress struct {
 }
 
 // newMachine validates the flags, and finds this machine among the nodes.
-func newMachine(nodes []string, floating string, local []localAddress) (m *Machine, err error) {
-	m = &Machine{}
+func newMachine(nodes []string, floating string, h *host) (m *Machine, err error) {
+	m, local := &Machine{}, h.addresses
 	if m.Nodes, err = parseNodes(nodes); err != nil {
 		return nil, err
 	}
@@ -89,7 +96,10 @@ func newMachine(nodes []string, floating string, local []localAddress) (m *Machi
 	if floating == "" {
 		return m, nil
 	}
-	if m.Floating, err = parseAddress(floating); err == nil {
+	if m.Floating, err = h.parseBalancer(floating); err == nil {
+		if isName(floating) {
+			m.name = floating
+		}
 		err = m.checkFloating(local)
 	}
 	if err != nil {
@@ -138,6 +148,17 @@ func parseAddress(text string) (netip.Addr, error) {
 		return address, errors.New("other machines cannot connect to this address")
 	}
 	return address.Unmap(), nil
+}
+
+// isName reports whether text is a DNS name, as opposed to an IP address with a typing error.
+var isName = regexp.MustCompile(`^[\w.-]*[A-Za-z][\w.-]*$`).MatchString
+
+// parseBalancer returns the address that text specifies, which can be a DNS name.
+func (h *host) parseBalancer(text string) (netip.Addr, error) {
+	if isName(text) {
+		return h.resolve(text)
+	}
+	return parseAddress(text)
 }
 
 // checkFloating returns an error unless the floating address can move between all nodes.

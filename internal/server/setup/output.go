@@ -49,7 +49,7 @@ func (p *plan) firewallRules() []string {
 	const kafka, kafkaTLS, broker = 9092, 9093, 10911
 	last := max(firewallNodes, slices.Max(p.ids()))
 	// Each RocketMQ broker has the base port plus 10 times its node's ID, and a second port 2 below that.
-	clients := fmt.Sprintf("tcp dport { 1883, 5551, 5552, 5671, 5672, 8081, 8883, %d, %d, 9876, %d-%d, 15671, 15672 } accept",
+	clients := fmt.Sprintf("tcp dport { 1883, 5551, 5552, 5671, 5672, 8081, 8883, %d, %d, 9876, %d-%d, 15671, 15672, 15692 } accept",
 		kafka, kafkaTLS, broker-2, broker+10*last)
 	rules := []string{"iif lo accept", "ct state established,related accept", clients}
 	if !p.balanced() {

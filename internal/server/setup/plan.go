@@ -43,7 +43,8 @@ type service struct {
 // plan is everything that setup will do.
 type plan struct {
 	*Machine
-	host *host
+	host  *host
+	heard survey
 
 	files    []plannedFile // the node's is the first
 	services []service     // in the order in which they start
@@ -57,7 +58,7 @@ type plan struct {
 
 // newPlan examines the machine, and validates the files that it needs. It changes nothing.
 func newPlan(h *host, nodes []string, floating string) (*plan, error) {
-	m, err := newMachine(nodes, floating, h.addresses)
+	m, err := newMachine(nodes, floating, h)
 	if err != nil {
 		return nil, err
 	}
@@ -65,16 +66,7 @@ func newPlan(h *host, nodes []string, floating string) (*plan, error) {
 		return nil, err
 	}
 	p := &plan{Machine: m, host: h}
-	files, err := m.Files()
-	if err != nil {
-		return nil, err
-	}
-	for _, f := range files {
-		if err := p.addFile(f); err != nil {
-			return nil, err
-		}
-	}
-	if err := p.checkNode(); err != nil {
+	if err := p.addFiles(); err != nil {
 		return nil, err
 	}
 	if p.usesSecret {
@@ -97,6 +89,39 @@ func newPlan(h *host, nodes []string, floating string) (*plan, error) {
 		return nil, err
 	}
 	return p, p.planServices()
+}
+
+// addFiles generates the files, except for HAProxy's, and compares them with the installed ones and with the network.
+func (p *plan) addFiles() error {
+	keepalived, err := p.host.read(keepalivedFile)
+	if err != nil {
+		return err
+	}
+	if p.balanced() {
+		if p.heard, err = p.host.survey(p.Machine); err != nil {
+			return fmt.Errorf("check whether %s is in use on %s: %w", p.Floating, p.Interface, err)
+		}
+		if err := p.chooseRouterID(keepalived); err != nil {
+			return err
+		}
+	}
+	files, err := p.Files()
+	if err != nil {
+		return err
+	}
+	for _, f := range files {
+		if err := p.addFile(f); err != nil {
+			return err
+		}
+	}
+	if err := p.checkNode(); err != nil {
+		return err
+	}
+	// A machine that already shares the address may not list its owner, which can have joined later.
+	if !p.balanced() || p.mentionsFloating(keepalived) || p.hasData && p.mentionsFloating(p.files[0].old) {
+		return nil
+	}
+	return p.checkAddressIsFree()
 }
 
 // addFile decides whether to write a file.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"trine/internal/node"
 	"trine/internal/util/generated"
 )
 
@@ -194,6 +195,19 @@ func TestWrongInputIsRefusedBeforeAnythingChanges(t *testing.T) {
 		{want: "permanent address of ens5", prepare: func(h *fakeHost) {
 			h.addresses = append(h.addresses, localAddress{"ens5", netip.MustParsePrefix(floating + "/24")})
 		}},
+		{address: "typo.example.test", want: "no such host"},
+		{want: "in use by the machine with the hardware address 02:00", prepare: func(h *fakeHost) { h.heard.owner = []byte{2, 0, 0, 0, 0, 1} }},
+		{want: "the VRRP router 10.0.0.253 has it", prepare: func(h *fakeHost) { h.hears("10.0.0.253", 7, floating) }},
+		{want: "specify that name again", prepare: func(h *fakeHost) { h.join(threeNodes, "mq.example.test") }},
+		{want: "10.0.0.1 has a TLS listener", prepare: func(h *fakeHost) {
+			member(h)
+			h.remove(nodeFile)
+			h.open = []string{"10.0.0.1:7400", "10.0.0.1:5671"}
+		}},
+		{want: "--no-install-recommends resource-agents-extra", prepare: func(h *fakeHost) {
+			h.write("/etc/os-release", "UBUNTU_CODENAME=noble\n")
+			h.remove("/usr/libexec")
+		}},
 		{want: "as root", prepare: func(h *fakeHost) { h.isRoot = false }},
 		{want: "requires systemd", prepare: func(h *fakeHost) { h.remove("/run/systemd") }},
 		{want: "install Trine's deb", prepare: func(h *fakeHost) { h.properties["trine LoadState"] = "not-found" }},
@@ -239,4 +253,23 @@ func TestWrongInputIsRefusedBeforeAnythingChanges(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestWrongNodeIDIsReported(t *testing.T) {
+	for logged, want := range map[string]string{"node ID mismatch": "in the same order", node.IDAtOtherAddress: "such as 4=10.0.0.2"} {
+		h := newFakeHost(t)
+		h.journal = logged
+		if _, err := h.try(threeNodes, floating); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("after %q: got %v, want %q", logged, err, want)
+		}
+	}
+}
+
+func TestClientsCanUseADNSName(t *testing.T) {
+	h := newFakeHost(t)
+	h.join(threeNodes, floating)
+	expectTexts(t, h.setUp(threeNodes, "mq.example.test"), "systemctl restart trine")
+	expectTexts(t, h.files()[nodeFile], `load-balancer = "mq.example.test"`, `proxy-protocol-from = ["10.0.0.100"]`)
+	h.write(nodeFile, h.files()[nodeFile]+"# edited\n")
+	expectTexts(t, h.setUp(threeNodes, floating), "already set up")
 }

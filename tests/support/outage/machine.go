@@ -52,7 +52,8 @@ func (m *machine) path(name string) string { return filepath.Join(m.dir, name) }
 
 // writeFiles creates the files of trine setup below the machine's directory.
 func (m *machine) writeFiles(floating string) error {
-	values := setup.Machine{Node: m.id, Nodes: map[int]netip.Addr{}, Interface: "eth0", Floating: netip.MustParseAddr(floating), Tickle: "TICKLE"}
+	values := setup.Machine{Node: m.id, Nodes: map[int]netip.Addr{}, Interface: "eth0", Floating: netip.MustParseAddr(floating), Tickle: "TICKLE",
+		RouterID: 100}
 	for id := 1; id <= Machines; id++ {
 		values.Nodes[id] = netip.MustParseAddr(m.network.IP(id))
 	}
