@@ -22,6 +22,7 @@ import (
 	"trine/internal/cli/messages"
 	"trine/internal/cli/mqtt"
 	"trine/internal/cli/queues"
+	"trine/internal/cli/remote"
 	"trine/internal/cli/shovels"
 	"trine/internal/cli/term"
 	"trine/internal/cli/topics"
@@ -38,6 +39,7 @@ var extras []func(root *cobra.Command) *cobra.Command
 
 func run(args []string) int {
 	log.SetOutput(term.Stderr) // net/http logs there
+	remote.PackagedNode = server.PackagedNode
 	root := program()
 	args, err := containerArguments(root, os.Args[0], args)
 	if err != nil {

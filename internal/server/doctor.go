@@ -146,13 +146,22 @@ func (c *config) patient(asking *remote.Client) *doctor.Node {
 			n.Listeners = append(n.Listeners, one)
 		}
 	}
-	if c.HTTP.Listen != off {
-		host, port, _ := net.SplitHostPort(byNumber(cmp.Or(c.localConsole(), c.HTTP.Listen)))
-		if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-			host = loopback4
-		}
-		asking.At = net.JoinHostPort(host, port)
+	switch {
+	case c.HTTP.Listen != off:
+		asking.At = localAddress(cmp.Or(c.localConsole(), c.HTTP.Listen))
+		n.HTTP = asking
+	case c.HTTP.ListenTLS != off:
+		asking.UseLocalTLS(localAddress(c.HTTP.ListenTLS), c.TLS.Cert)
 		n.HTTP = asking
 	}
 	return n
+}
+
+// localAddress returns where this machine reaches one of its listeners.
+func localAddress(listen string) string {
+	host, port, _ := net.SplitHostPort(byNumber(listen))
+	if host == "" || net.ParseIP(host).IsUnspecified() {
+		host = loopback4
+	}
+	return net.JoinHostPort(host, port)
 }

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"trine/internal/util/textfile"
 )
 
@@ -28,6 +30,21 @@ func (s *source) findPackaged() bool {
 	}
 	s.file = packagedConfig
 	return true
+}
+
+// PackagedNode implements remote.PackagedNode.
+func PackagedNode() (address, certificate string) {
+	if _, err := os.Stat(packagedConfig); err != nil {
+		return "", ""
+	}
+	var from source
+	from.flags(new(cobra.Command))
+	from.file = packagedConfig
+	c, err := from.read()
+	if err != nil || c.HTTP.Listen != off || c.HTTP.ListenTLS == off {
+		return "", ""
+	}
+	return localAddress(c.HTTP.ListenTLS), c.TLS.Cert
 }
 
 // environmentSyntax finds the comments in an EnvironmentFile, for textfile.Check.

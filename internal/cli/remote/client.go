@@ -35,6 +35,8 @@ type Client struct {
 	login   *credentials    // nil for guest
 	context string          // the name of the context that applies, if any
 	skipped string          // the name of the current context, if it does not list the address
+
+	localCertificate string // see UseLocalTLS
 }
 
 // As returns a client that asks the same node as another user.

@@ -137,6 +137,7 @@ func (c *Client) resolve() error {
 		return err
 	}
 	o.registered = false
+	c.findPackagedNode()
 	return nil
 }
 

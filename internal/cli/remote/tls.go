@@ -15,7 +15,10 @@ import (
 )
 
 // tlsFiles names the PEM files of an HTTPS client. All are optional.
-type tlsFiles struct{ ca, cert, key string }
+type tlsFiles struct {
+	ca, cert, key  string
+	ownCertificate bool // ca is the certificate of the node itself, so any of its names identifies the node
+}
 
 func (t *tlsFiles) flags(f *pflag.FlagSet) {
 	f.StringVar(&t.ca, "ca", "", "PEM file with the CA certificate for HTTPS (env "+CAVariable+"; default: the system trust store)")
@@ -47,6 +50,9 @@ func (t *tlsFiles) config() (*tls.Config, error) {
 		}
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(b) {
 			return nil, fmt.Errorf("no PEM certificate found in --ca file %s", t.ca)
+		}
+		if t.ownCertificate {
+			config.ServerName = certifiedName(b)
 		}
 	}
 	if t.cert == "" {

@@ -1,6 +1,8 @@
 package doctor
 
 import (
+	"cmp"
+	"crypto/tls"
 	"maps"
 	"net"
 	"net/http"
@@ -36,7 +38,12 @@ func (e *examination) cluster() {
 			e.peers[n] = e.Peers[n]
 		}
 	}
-	if e.running == 0 || e.HTTP == nil {
+	if e.running == 0 {
+		return
+	}
+	if e.HTTP == nil {
+		e.warn(ofRoles, "run trine doctor on a node that has --http or --https",
+			"the cluster status, clocks and default password were not checked, because this node has no HTTP listener")
 		return
 	}
 	var h health.Report
@@ -82,7 +89,11 @@ func summarize(reasons []health.Reason) string {
 func (e *examination) clocks(nodes []health.NodeHealth) {
 	for i := range nodes {
 		n := &nodes[i]
-		at := n.Addresses[admin.Name]
+		at := cmp.Or(n.Addresses[admin.Name], n.Addresses[admin.NameTLS])
+		scheme := "http://"
+		if n.Addresses[admin.Name] == "" {
+			scheme = "https://"
+		}
 		if host, port, err := net.SplitHostPort(at); err != nil || !n.Alive {
 			continue
 		} else if host == "" {
@@ -91,7 +102,7 @@ func (e *examination) clocks(nodes []health.NodeHealth) {
 			}
 			at = net.JoinHostPort("127.0.0.1", port)
 		}
-		off, err := e.apart("http://" + at + "/livez")
+		off, err := e.apart(scheme + at + "/livez")
 		switch {
 		case err != nil:
 			e.warn(ofClocks, "allow connections from this host to the HTTP port of every node", "failed to read the clock of node %d: %v", n.Node.Node, err)
@@ -110,7 +121,8 @@ func (e *examination) apart(from string) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	client := http.Client{Timeout: dialMax}
+	// The request has no credentials, and only the date of the response is read. The certificates have their own check.
+	client := http.Client{Timeout: dialMax, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	before := time.Now()
 	a, err := client.Do(r)
 	if err != nil {
