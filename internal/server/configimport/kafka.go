@@ -21,6 +21,8 @@ func (c *converter) convertKafka() {
 	c.copyBool("auto.create.topics.enable", "kafka.auto-create")
 	c.kafkaCluster()
 	c.kafkaTier()
+	c.kafkaHostAndPort("listeners", "", "")
+	c.kafkaHostAndPort("advertised.listeners", "advertised.", c.value("listeners"))
 	c.kafkaSecurity(c.kafkaListeners())
 	c.passThrough("kafka", func(b protocol.Borrowed) error {
 		s := setup.Protocol.Settings(anyAddress).(*setup.Settings)
@@ -68,6 +70,13 @@ var kafkaRules = []rule{
 	{`sasl\.jaas\.config|client\.(users|passwords)(\.file)?`, "", Unresolved, createUsers},
 	{`max\.connections\.per\.ip`, "0", Unresolved, "Trine does not filter connections by address; use a firewall"},
 	{`(authorizer|principal\.builder)\.class(\.name)?|super\.users|ssl\.cipher\.suites`, " *", Skipped, sameBehavior},
+	{`replica\.selector\.class`, ".+", Warning, "to let consumers fetch from the nearest replica, set kafka.nearest-replica"},
+	{`quota\.(producer|consumer)\.default`, "", Warning, "set a default quota with kafka-configs.sh"},
+	{`create\.topics`, ".+", Warning, "Trine does not create these topics; list them in a file for trine definitions apply"},
+	{`socket\.(send|receive)\.buffer\.bytes|socket\.listen\.backlog\.size|queued\.max\..*|replica\.(fetch|socket|high)\..*|` +
+		`.*purgatory.*|log\.(index\..*|preallocate)|controlled\.shutdown\..*|.*\.load\.buffer\.size|` +
+		`(offsets\.topic|transaction\.state\.log)\.segment\.bytes|broker\.(heartbeat|session)\..*|` +
+		`(heap|jvm\.performance|gc\.log)\.opts`, "", Skipped, tuning},
 }
 
 // voter is an entry of controller.quorum.voters.

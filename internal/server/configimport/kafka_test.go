@@ -23,7 +23,7 @@ func TestPrincipalMappingRulesAreConverted(t *testing.T) {
 	)
 	for _, c := range [][]string{ // server.properties, unresolved settings, lines of the output
 		{listeners + key + "=" + rules, "", converted},
-		{listeners + key + "=DEFAULT", "", absent},
+		{listeners + key + "=DEFAULT", "", `kafka.settings."` + key + `" = "DEFAULT"`},
 		{listeners + key + "=RULE:^CN=(?!a)(.*)$/$1/", key, absent},
 		{listeners + key + "=RULE:^CN=${env:NAME}$/a/", key, absent},
 		{listeners + key + "=RULE:.*/x/\n" + a + "=" + rules + "\n" + b + "=" + rules, "", converted},
@@ -38,4 +38,42 @@ func TestPrincipalMappingRulesAreConverted(t *testing.T) {
 	}
 	r := ReadContainer(Container{Environment: []string{"KAFKA_SSL_PRINCIPAL_MAPPING_RULES=" + rules}, Root: t.TempDir()})
 	expect(t, "variable", r, "", converted)
+}
+
+func TestOldHostAndPortSettingsAreConverted(t *testing.T) {
+	for text, want := range map[string]string{
+		"advertised.host.name=mq\nadvertised.port=19092\nlisteners=PLAINTEXT://:9092": `kafka.advertised-listeners = ["PLAINTEXT://mq:19092"]`,
+		"advertised.host.name=mq\nport=9094":                                          `kafka.advertised-listeners = ["PLAINTEXT://mq:9094"]`,
+		"host.name=10.0.0.1\nport=9094":                                               `kafka.listen = "10.0.0.1:9094"`,
+		"port=9094\nlisteners=PLAINTEXT://:9095":                                      `kafka.listen = "0.0.0.0:9095"`,
+	} {
+		r, err := importFiles(t, Options{}, kafkaFile, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect(t, text, r, "", want)
+	}
+}
+
+func TestOnlyListedTuningIsSkippedSilently(t *testing.T) {
+	for _, c := range []struct {
+		file, key string
+		want      Status
+	}{
+		{kafkaFile, "max.widgets", Warning},
+		{kafkaFile, "socket.send.buffer.bytes", Skipped},
+		{"rabbitmq.conf", "vhost_max", Warning},
+		{"rabbitmq.conf", "net_ticktime", Skipped},
+		{"rabbitmq.conf", "quorum_queue.initial_cluster_size", Unresolved},
+		{"broker.conf", "maxWidgets", Warning},
+		{"broker.conf", "sendMessageThreadPoolNums", Skipped},
+	} {
+		r, err := importFiles(t, Options{}, c.file, c.key+" = 5")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := r.Lines[0]; got.Status != c.want {
+			t.Errorf("%s: got the status %v (%s), want %v", c.key, got.Status, got.Why, c.want)
+		}
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -76,6 +77,26 @@ func trineNames(all []listener) map[string]string {
 		names[l.name], taken[name] = name, true
 	}
 	return names
+}
+
+// kafkaHostAndPort rewrites host.name and port, with a prefix, as the setting key, which replaced them in Kafka 3.
+// listeners provides the default port.
+func (c *converter) kafkaHostAndPort(key, prefix, listeners string) {
+	host, port := c.byKey[prefix+"host.name"], c.byKey[prefix+"port"]
+	first := cmp.Or(host, port)
+	if first == nil {
+		return
+	}
+	if newer := c.byKey[key]; newer != nil {
+		c.skipAll(regexp.QuoteMeta(prefix)+`(host\.name|port)`, "overridden by "+newer.Name)
+		return
+	}
+	defaultPort := "9092"
+	if all, _ := c.parseListeners(listeners); len(all) > 0 { // kafkaListeners reports an error
+		defaultPort = all[0].port
+	}
+	first.value = plaintext + "://" + net.JoinHostPort(c.use(prefix+"host.name"), cmp.Or(c.use(prefix+"port"), defaultPort))
+	c.byKey[key] = first
 }
 
 // kafkaListeners converts listeners and advertised.listeners, and returns the listeners for clients and the line

@@ -72,7 +72,7 @@ func (c *converter) skipAll(pattern, why string) {
 }
 
 // kafkaPrincipalMapping converts ssl.principal.mapping.rules for single listeners. It leaves the general setting to
-// passThrough, unless that has Kafka's default.
+// passThrough.
 func (c *converter) kafkaPrincipalMapping(all []listener) {
 	const key = sasl.MappingRules
 	general := cmp.Or(c.value(key), "DEFAULT")
@@ -91,15 +91,12 @@ func (c *converter) kafkaPrincipalMapping(all []listener) {
 			l.fail("the TLS listeners have different rules, but Trine applies " + key + " to all of them")
 		case !effective[l.value]:
 			l.note(Skipped, "this listener does not authenticate clients by certificate")
-		case l.value == general:
+		case l.value == c.value(key):
 			l.note(Skipped, "the same rules apply to all listeners")
 		default:
 			c.skipAll(regexp.QuoteMeta(key), "overridden by "+l.Name)
 			c.setString(l, "kafka.settings."+quote(key), l.value)
 		}
-	}
-	if c.value(key) == "DEFAULT" {
-		c.skipAll(regexp.QuoteMeta(key), sameBehavior)
 	}
 }
 

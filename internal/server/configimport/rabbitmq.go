@@ -86,6 +86,17 @@ var rabbitRules = []rule{
 	{`management\.disable_basic_auth`, "", Unresolved, "set oauth.disable-basic-auth, which requires oauth.issuer"},
 	{`management\.allow\.web\.access`, "true|yes", Skipped, sameBehavior},
 	{`management\.allow\.web\.access`, "", Unresolved, "to restrict a user to localhost, list it in amqp.loopback-users"},
+	{`quorum_queue\.initial_cluster_size`, "[1-3]", Skipped, "quorum queues have three replicas by default"},
+	{`quorum_queue\.initial_cluster_size`, "", Unresolved, "quorum queues have three replicas by default; for more, set target-group-size in a policy"},
+	{`quorum_queue\.property_equivalence\..*|prometheus\.return_per_object_metrics|reverse_dns_lookups`, "false", Skipped, sameBehavior},
+	{`quorum_queue\.property_equivalence\..*`, "", Warning, "Trine refuses to declare an existing quorum queue with x-queue-type classic; omit that argument"},
+	{`prometheus\.return_per_object_metrics`, "", Warning, "/metrics has only totals; scrape /metrics/per-object instead"},
+	{`management\.path_prefix`, "", Warning, "Trine serves the API and the console without a prefix; let your reverse proxy remove it"},
+	{`default_limits\..*`, "", Warning, "Trine applies no default limits; set them for each virtual host"},
+	{`background_gc_.*|cluster_keepalive_interval|collect_statistics(_interval)?|distribution\..*|net_ticktime|metadata_store\..*|` +
+		`classic_queue\.default_version|queue_index_.*|msg_store_.*|mnesia_.*|raft\..*|quorum_queue\.(commands_soft_limit|compress_.*|.*_size)|` +
+		`(\w+\.)?(tcp_listen_options|num_acceptors)\..*|socket_writer\..*|stream\.replication\..*|vm_memory_calculation_strategy|` +
+		`vm_memory_high_watermark_paging_ratio|memory_monitor_interval|management\.rates_mode|delegate_count|hipe_compile`, "", Skipped, tuning},
 }
 
 // rabbitListeners converts a group of listeners. Trine has one listener for each group.

@@ -73,6 +73,10 @@ var rocketRules = []rule{
 	{`autoCreate(TopicEnable|SubscriptionGroup)`, "", Unresolved,
 		"Trine cannot disable the automatic creation of topics and subscription groups; restrict clients with ACLs"},
 	{`tls\..*`, "", Unresolved, "Trine does not support this TLS setting; see docs/security/SECURITY.md"},
+	{`enablePropertyFilter`, "true", Skipped, sameBehavior},
+	{`.*Thread(Pool)?(Nums?|s|QueueCapacity)|mapp?edFileSize.*|transientStorePool.*|warmMapedFileEnable|useReentrantLockWhenPutMessage|` +
+		`useEpollNativeSelector|(server|client)Socket(Snd|Rcv)BufSize|osPageCacheBusyTimeOutMills|transferMsgByHeap|` +
+		`waitTimeMillsIn\w+Queue`, "", Skipped, tuning},
 }
 
 var (

@@ -27,6 +27,7 @@ const (
 	createUsers  = "users and their permissions are not imported; create them with trine user create and trine acl allow"
 	sameBehavior = "Trine behaves this way by default"
 	nodeLinks    = "Trine nodes connect to each other on a dedicated port, secured with TLS and the cluster secret"
+	tuning       = "tunes the original broker, and does not affect clients"
 	dataFormat   = "Trine uses its own storage format; point the data setting at an empty directory"
 )
 
@@ -40,7 +41,8 @@ var criticalWords = regexp.MustCompile(`(?i)auth|acl|sasl|jaas|kerberos|ldap|log
 
 func critical(key string) bool { return criticalWords.MatchString(key) }
 
-// classify applies rules to the pending settings. A critical setting that no rule matches is unresolved.
+// classify applies rules to the pending settings. A setting that no rule matches gets a warning, or is unresolved if it is
+// critical.
 // normalize returns the form of a key that the rules match.
 func (c *converter) classify(rules []rule, normalize func(key string) string) {
 	for _, l := range c.pending() {
@@ -51,7 +53,7 @@ func (c *converter) classify(rules []rule, normalize func(key string) string) {
 		case critical(l.key):
 			l.fail("Trine has no equivalent, and the setting may affect security, cluster membership or stored data")
 		default:
-			l.note(Skipped, "Trine has no equivalent")
+			l.warn("Trine has no equivalent, so the setting is ignored")
 		}
 	}
 }
