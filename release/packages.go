@@ -41,6 +41,8 @@ func (r *release) packages(p platform, dir string, kinds ...string) (made []stri
 			file(filepath.Join(dir, "trine-drill"), "/usr/bin/trine-drill", "", 0o755),
 			file(own("trine.service"), "/usr/lib/systemd/system/trine.service", "", 0o644),
 			file(own("trine-haproxy.service"), "/usr/lib/systemd/system/trine-haproxy.service", "", 0o644),
+			file(own("trine-backup.service"), "/usr/lib/systemd/system/trine-backup.service", "", 0o644),
+			file(own("trine-backup.timer"), "/usr/lib/systemd/system/trine-backup.timer", "", 0o644),
 			file(own("trine.toml"), "/usr/share/trine/trine.toml", "", 0o644),
 		}
 		// dpkg asks what to do if both the user and the package have changed a file, so postinstall copies it instead.

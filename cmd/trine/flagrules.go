@@ -16,8 +16,6 @@ type flagRule struct {
 	flags   []string
 	with    string // they have no effect if this flag is set
 	without string // they have no effect unless this flag is set
-	// remedy turns the warning into an error. It is for commands that would change more than the user asked for.
-	remedy string
 }
 
 var flagRules = []flagRule{
@@ -28,8 +26,6 @@ var flagRules = []flagRule{
 	{command: "queue get", flags: []string{"body"}, with: "json"},
 	{command: "user authenticate", flags: []string{"user", "token", "token-file"}},
 	{command: "backup create", flags: []string{"vhost"}, without: "queue"},
-	{command: "backup restore", flags: []string{"vhost"}, without: "queue",
-		remedy: "add --queue '*' to restore all queues of the virtual host"},
 	{command: "node recover", flags: []string{"lost", "dry-run", "yes"}, with: "report"},
 	{command: "drill run", flags: []string{"mode", "fault", "hold-followers"}, with: "all"},
 	{command: "drill run", flags: []string{"markdown"}, with: "json"},
@@ -54,9 +50,6 @@ func checkFlags(cmd *cobra.Command, _ []string) error {
 		for _, name := range r.flags {
 			if !isSet(name) {
 				continue
-			}
-			if r.remedy != "" {
-				return fmt.Errorf("--%s has no effect %s; %s", name, r.condition(), r.remedy)
 			}
 			term.Warn("--%s has no effect %s", name, r.condition())
 		}

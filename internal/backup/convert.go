@@ -36,6 +36,9 @@ type kafkaTopic struct{ name, id string }
 // convert returns the changes for all documents except bindings.
 func (d *documents) convert() (cs []core.Change) {
 	for _, doc := range d.docs {
+		if d.isOrphanedPermission(doc.Key) {
+			continue
+		}
 		ch := core.Change{Key: doc.Key, Value: doc.Value}
 		old, there := d.s.c.Cluster().Get(doc.Key)
 		switch kind, name, _ := cut2(doc.Key); kind {

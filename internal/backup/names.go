@@ -22,6 +22,7 @@ type Choice struct {
 	Queues []string
 	Host   string // the virtual host of Queues; "": any
 
+	WholeHost bool // a restore includes everything else that belongs to Host
 	LocalOnly bool // a backup omits the records that only tiered storage has
 }
 
@@ -158,6 +159,9 @@ func (c *Choice) takes(t thing) bool {
 	if c.All() {
 		return true
 	}
+	if c.WholeHost {
+		return t.protocol == amqp && t.host == c.Host
+	}
 	if t.kind == "queue" {
 		return c.selection().HasQueue(t.host, t.name)
 	}
@@ -203,6 +207,10 @@ func (c *Choice) takesDocument(key string) bool {
 	}
 	if c.All() {
 		return true
+	}
+	if c.WholeHost {
+		_, isPermission := grantee(key, c.Host)
+		return isPermission || inHost(key, c.Host)
 	}
 	return c.SelectsDocument(key)
 }

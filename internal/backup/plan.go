@@ -25,6 +25,9 @@ func (s *Server) checkRestore(wish *Wish) error {
 		return exists(existing, "the cluster is not empty", "restore individual topics and queues with --topic and --queue, "+
 			"or overwrite existing ones with --force")
 	}
+	if wish.WholeHost {
+		return s.checkWholeHost(wish)
+	}
 	if wish.Host != "" && len(wish.Queues) == 0 {
 		return invalid("restore", "--vhost has no effect without --queue; add --queue '*' to restore all queues of the virtual host")
 	}
@@ -70,6 +73,14 @@ func (s *Server) checkIndex(wish *Wish, c *archive.Contents) ([]Summary, error) 
 	if len(selected) == 0 && !wish.All() {
 		return nil, core.Fail("restore", core.NotExist, "no matching topic or queue in the backup; run trine backup list to see its contents")
 	}
+	if wish.WholeHost && len(c.Only) > 0 {
+		return nil, invalid("restore", "a virtual host can be restored only from a backup of the whole cluster; add --queue '*' to restore its queues")
+	}
+	if wish.WholeHost { // it may have been created during the upload
+		if err := s.checkWholeHost(wish); err != nil {
+			return nil, err
+		}
+	}
 	var things []thing
 	for _, one := range selected {
 		things = append(things, one.thing())
@@ -107,6 +118,11 @@ func (s *Server) describeRestore(ctx context.Context, wish *Wish, selected []Sum
 		created = append(created, operation.Change{Action: operation.Update, Kind: "cluster",
 			Text:   "Restore users, permissions, policies and all other definitions, replacing those with the same names",
 			Widens: []string{"the backup's users can log in with their passwords and permissions from the backup"}})
+	}
+	if wish.WholeHost {
+		created = append(created, operation.Change{Action: operation.Create, Kind: "vhost", Name: wish.Host,
+			Text:   fmt.Sprintf("Restore virtual host %q with its exchanges, bindings, policies, parameters and limits", wish.Host),
+			Widens: []string{"existing users get the permissions that they had in this virtual host"}})
 	}
 	return append(replaced, created...)
 }

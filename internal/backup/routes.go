@@ -28,6 +28,8 @@ func (s *Server) Routes() []httpjson.Route {
 		httpjson.Stream[httpjson.None, binary](spec("GET backup/download", "Create a compressed backup, and record its progress"), s.download),
 		httpjson.Change(spec("POST backup/upload", "Restore the backup in the request body, and record its progress"), s.upload),
 		httpjson.Stream[httpjson.None, Progress](spec("GET backup/progress", "Get the progress of a download or upload"), s.reportProgress),
+		httpjson.Change(httpjson.Spec{Pattern: "PUT backup/last", Access: httpjson.Administrator,
+			Summary: "Record that a complete backup of the whole cluster was stored"}, s.planCompleted),
 		httpjson.Stream[binary, Report](spec("POST backup/inspect",
 			"List the contents of a backup from its first 1,024 bytes followed by its end; status 416 asks for more of the end"), s.inspect),
 	}
@@ -53,6 +55,7 @@ type restoreQuery struct {
 	selectionQuery
 	As    string `query:"as" doc:"a new name for the one selected topic or queue"`
 	Force bool   `query:"force" doc:"overwrite existing topics and queues"`
+	Whole bool   `query:"whole_vhost" doc:"with vhost and queue=*: restore a deleted virtual host with its definitions and permissions"`
 	Size  int64  `query:"size" minimum:"1" doc:"the size of the file, if the body of a dry run has only its ends, as for /backup/inspect"`
 }
 
@@ -90,7 +93,8 @@ func (s *Server) create(w http.ResponseWriter, r *httpjson.Request, q backupQuer
 // restore plans a restore. The index that a plan needs is at the end of the file, so only a dry run reads it beforehand.
 // Otherwise, Restore checks the confirmation when it has received the file, and before it changes anything.
 func (s *Server) restore(r *httpjson.Request, q restoreQuery, body httpjson.Binary) (*operation.Op[*Restored], error) {
-	wish := Wish{Choice: Choice{Topics: q.Topics, Queues: q.Queues, Host: q.VHost}, As: q.As, Force: q.Force, Confirm: r.Planning.Confirm}
+	wish := Wish{Choice: Choice{Topics: q.Topics, Queues: q.Queues, Host: q.VHost, WholeHost: q.Whole},
+		As: q.As, Force: q.Force, Confirm: r.Planning.Confirm}
 	if r.Planning.DryRun {
 		index, err := readIndex(body, q.Size)
 		if err != nil {

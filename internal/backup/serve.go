@@ -37,6 +37,7 @@ type Options struct {
 	Budget  *socket.Budget                  // the node's memory budget; the default is a separate one
 	Survey  func() (*monitor.Survey, error) // for the sizes in tiered storage; may be nil
 	Bucket  bool                            // this node is configured for tiered storage
+	HasUser func(name string) bool          // required to restore a virtual host
 	Log     *slog.Logger
 }
 

@@ -63,7 +63,7 @@ func TestRoutesAreOnlyForAdministratorsOrNodes(t *testing.T) {
 		c := newCluster(t)
 		c.addUsers()
 		forNodes := []string{"GET /progress/local", "GET /unsettled", "POST /keep"}
-		forAdministrators := []string{"GET ", "POST ", "GET /download", "POST /upload", "GET /progress", "POST /inspect"}
+		forAdministrators := []string{"GET ", "POST ", "GET /download", "POST /upload", "GET /progress", "POST /inspect", "PUT /last"}
 		expect(t, "routes", len(c.s.Routes())+len(c.s.NodeRoutes()), len(forNodes)+len(forAdministrators))
 		for _, route := range forNodes {
 			expectResponse(t, route, c.request("root", route, nil), http.StatusUnauthorized, "restricted to cluster nodes")

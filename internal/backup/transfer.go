@@ -24,8 +24,16 @@ const DefaultRate = 50
 
 // FileName returns the name of a backup file that was created at the given time.
 func FileName(created time.Time) string {
-	return created.UTC().Format("2006-01-02T15-04-05Z") + FileSuffix
+	return created.UTC().Format(fileTime) + FileSuffix
 }
+
+// IsFileName reports whether name is a result of FileName.
+func IsFileName(name string) bool {
+	_, err := time.Parse(fileTime+FileSuffix, name)
+	return err == nil
+}
+
+const fileTime = "2006-01-02T15-04-05Z"
 
 // FileSuffix is the extension of backup files.
 const FileSuffix = ".trinebackup"

@@ -68,6 +68,7 @@ func backupCreateCommand() *cobra.Command {
 	var only chosen
 	var plain, localOnly, asJSON bool
 	var rate transferRate
+	var keep int
 	cmd := &cobra.Command{
 		Use:   "create FILE|DIRECTORY|-",
 		Short: "Back up a running cluster",
@@ -79,7 +80,7 @@ func backupCreateCommand() *cobra.Command {
 		Example: "  trine backup create /var/backups/trine/\n  trine backup create orders.trinebackup --topic 'orders*'\n" +
 			"  trine backup create - | ssh backups 'cat > today.trinebackup'",
 		Args: term.OneArg("the destination", "/var/backups/trine/"),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) error {
 			ctx, stop := term.UntilInterrupted()
 			defer stop()
 			out, err := openBackup(args[0], time.Now())
@@ -87,6 +88,9 @@ func backupCreateCommand() *cobra.Command {
 				return err
 			}
 			defer out.discard()
+			if cmd.Flags().Changed("keep") && (keep < 1 || out.started.IsZero()) {
+				return errors.New("--keep requires a directory as the destination, and a number of at least 1")
+			}
 			q := only.query()
 			if localOnly {
 				q.Set("local_only", "1")
@@ -112,11 +116,16 @@ func backupCreateCommand() *cobra.Command {
 			for _, note := range report.Notes {
 				term.Warn("%s", term.Text(note))
 			}
-			return reported(&wrote{File: out.path, Report: report, Bytes: out.size}, asJSON, out.path == "-")
+			c.recordBackup(report)
+			if err := reported(&wrote{File: out.path, Report: report, Bytes: out.size}, asJSON, out.path == "-"); err != nil || keep == 0 {
+				return err
+			}
+			return removeOldBackups(out.path, keep, notices)
 		},
 	}
 	c.Flags(cmd)
 	only.flags(cmd, "back up")
+	cmd.Flags().IntVar(&keep, "keep", 0, "number of complete backups to keep in the directory; older ones are removed (default: all)")
 	cmd.Flags().BoolVar(&localOnly, "local-only", false, "omit the messages that are only in tiered storage")
 	cmd.Flags().BoolVar(&plain, "uncompressed", false, "disable zstd compression")
 	rate.flag(cmd)

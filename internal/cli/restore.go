@@ -43,7 +43,7 @@ func backupRestoreCommand() *cobra.Command {
 			"newest backup in it that has everything to be restored is used.\n\n" +
 			"If the cluster is empty, everything is restored: users, permissions, policies, consumer offsets, and\n" +
 			"messages with their original offsets. If the cluster already has data, use --topic and --queue to select\n" +
-			"the topics and queues to restore.\n\n" +
+			"the topics and queues to restore. With only --vhost, a deleted virtual host is restored with its definitions.\n\n" +
 			"Clients see no changes until the whole backup has been transferred and verified. If the restore is\n" +
 			"interrupted, run it again. Use --dry-run to see what --force would delete.",
 		Example: "  trine backup restore /var/backups/trine/\n  trine backup restore /var/backups/trine/ --topic orders " +
@@ -58,6 +58,10 @@ func backupRestoreCommand() *cobra.Command {
 		}
 		defer f.Close()
 		q := only.query()
+		if only.host != "" && only.choice().All() { // a node of the previous release then restores only the queues
+			q.Set("queue", "*")
+			q.Set("whole_vhost", "true")
+		}
 		if as != "" {
 			q.Set("as", as)
 		}

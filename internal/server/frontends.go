@@ -187,7 +187,11 @@ func (s *server) runLinks() {
 // serveBackups answers those who back up and restore.
 func (s *server) serveBackups() {
 	b := backup.New(s.seam, backup.Options{Release: s.release, Call: s.node.Call, Log: s.log,
-		Offsets: s.admin.RestoreOffsets, Budget: s.budget, Survey: s.admin.Survey, Bucket: s.tier.Configured()})
+		Offsets: s.admin.RestoreOffsets, Budget: s.budget, Survey: s.admin.Survey, Bucket: s.tier.Configured(),
+		HasUser: func(name string) bool {
+			_, exists := s.host.Gate.Snapshot().Account(name)
+			return exists
+		}})
 	s.host.Closing(b.Close)
 	s.admin.Route(b.Routes()...)
 	for _, pattern := range b.NodeRoutes() {

@@ -155,6 +155,9 @@ var routes = []route{
 	{pattern: "POST" + trine + "backup/inspect"},
 	{pattern: "POST" + trine + "standby/identify"},
 
+	// The end of a backup, whose download has the record.
+	{pattern: "PUT" + trine + "backup/last"},
+
 	// Logins, which are recorded according to auth.Notes.
 	{pattern: "POST" + rabbit + "login"},
 	{pattern: "DELETE" + rabbit + "login"},

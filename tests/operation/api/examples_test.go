@@ -56,6 +56,7 @@ var examples = []example{
 	{"PUT" + own + "cluster/repair-after", `{"after_ms":0}`, visible},
 	{"PUT" + own + "cluster/replicas", `{"replicas":1}`, planned},
 	{"POST" + own + "links", `{"name":"old","kind":"kafka","from":["kafka://127.0.0.1:1"]}`, planned},
+	{"PUT" + own + "backup/last", `{"begun":1700000000000}`, planned},
 	{"POST" + own + "backup?topic=clicks", "no backup", absent},
 	{"POST" + own + "backup/upload?id=1&topic=clicks", "no backup", absent},
 	{"DELETE" + own + "transaction?protocol=kafka&id=x&started=1", "", absent},

@@ -1,0 +1,64 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"trine/internal/backup"
+	"trine/internal/cli/remote"
+	"trine/internal/cli/term"
+)
+
+// recordBackup tells the cluster about a complete backup of everything, so that its status can report when they stop.
+func (c *client) recordBackup(r *backup.Report) {
+	if len(r.Only) > 0 || len(r.Lacks) > 0 {
+		return
+	}
+	err := c.Call(http.MethodPut, "backup/last", nil, backup.Completed{Begun: r.Begun.UnixMilli()}, nil)
+	if err != nil && !remote.NotFound(err) { // a node of the previous release keeps no record
+		term.Warn("the backup is complete, but the cluster's status does not show it: %v", err)
+	}
+}
+
+// removeOldBackups verifies the file newest, and then removes the backups in its directory that are older than the last
+// keep complete ones. It leaves files that have another selection, were named by the user, or cannot be read.
+func removeOldBackups(newest string, keep int, notices io.Writer) error {
+	verified, err := openVerifiedBackup(newest, nil)
+	if err != nil {
+		return fmt.Errorf("no backups were removed, because the new one failed verification: %w", err)
+	}
+	verified.Close()
+	model, err := look(newest)
+	if err != nil {
+		return err
+	}
+	paths, err := backupsIn(filepath.Dir(newest))
+	if err != nil {
+		return err
+	}
+	complete := 1
+	for _, path := range slices.Backward(paths) {
+		if path == newest || !backup.IsFileName(filepath.Base(path)) {
+			continue
+		}
+		switch old, err := look(path); {
+		case err != nil:
+			term.Warn("keeping %s, which cannot be read: %v", path, err)
+		case !slices.Equal(old.Only, model.Only):
+		case complete < keep:
+			if len(old.Lacks) == 0 {
+				complete++
+			}
+		default:
+			if err := os.Remove(path); err != nil {
+				return err
+			}
+			fmt.Fprintf(notices, "Removed %s.\n", path)
+		}
+	}
+	return nil
+}
