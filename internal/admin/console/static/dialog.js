@@ -169,9 +169,9 @@ class Dialog {
     this.error = '';
     if (this.question.requests && (this.planning || !this.plan)) {
       await this.update(); // the user has not seen this plan yet
-      this.element.querySelector('.plan')?.scrollIntoView({ block: 'nearest' });
       return;
     }
+    const focused = /** @type {HTMLElement|null} */ (document.activeElement);
     Object.assign(this, { busy: true, partial: [], work: new AbortController() });
     this.draw();
     try {
@@ -180,6 +180,7 @@ class Dialog {
       else this.answer = await this.question.run?.(this.values) ?? true;
     } catch (e) {
       this.fail(/** @type {Error} */ (e));
+      (this.element.querySelector('.confirm')?.querySelector('input') ?? focused)?.focus();
       return;
     }
     Object.assign(this, { busy: false, progress: undefined });
@@ -207,7 +208,8 @@ class Dialog {
 
   /** @param {Error} error */
   fail(error) {
-    Object.assign(this, { busy: false, progress: undefined, typed: '', error: withoutFlags(error.message) });
+    const message = withoutFlags(error.message).replace(/ \(already done: .*\)$/s, ''); // the dialog lists that
+    Object.assign(this, { busy: false, progress: undefined, typed: '', error: message });
     if (!this.element.isConnected) report(error.message, true);
     if (error instanceof Refusal) this.partial = error.done;
     if (this.plan) refreshPage();
@@ -219,20 +221,26 @@ class Dialog {
     render(html`<form method="dialog" @submit=${(/** @type {Event} */ e) => this.submit(e)}>
       <h2 id="question">${this.question.title}</h2>
       ${this.result ? html`<div class="text" role="status">${this.result}</div>` : this.body()}
-      <footer><p class="wrong" role="alert" tabindex=${this.error.length > 200 ? 0 : nothing}>${this.error}</p>${this.buttons()}</footer>
+      <footer>${this.result ? nothing : this.review()}
+        <p class="wrong" role="alert" tabindex=${this.error.length > 200 ? 0 : nothing}>${this.error}</p>${this.buttons()}</footer>
     </form>`, this.element);
   }
 
   body() {
-    const { question: q, plan, phrase, values } = this;
+    const { question: q, plan, values } = this;
     const list = this.visible.map(f => (f.suggest ? { ...f, list: this.suggestions[f.name] ?? [] } : f));
-    const type = (/** @type {any} */ e) => { this.typed = e.target.value; this.draw(); };
     return html`${q.text ? html`<div class="text">${q.text}</div>` : nothing}
       ${list.length ? html`<div ?inert=${this.busy && Boolean(plan)}>${fields(list, values, (f, value) => this.set(f, value))}</div>` : nothing}
       ${q.preview ? html`<div class="text">${q.preview(values, () => this.draw())}</div>` : nothing}
-      ${this.partial.length ? html`<div class="plan partial"><h3>Done before the failure</h3>${changesView(this.partial)}</div>` : nothing}
-      ${plan || this.planning ? html`<div class="plan" aria-live="polite" aria-busy=${this.planning}><h3>Plan</h3>
-        ${plan ? planView(plan) : html`<p class="quiet">Loading…</p>`}</div>` : nothing}
+      ${this.partial.length ? html`<div class="plan partial"><h3>Done before the failure</h3>${changesView(this.partial)}</div>` : nothing}`;
+  }
+
+  /** Draws what the user confirms. It is in the footer, which stays in view while a long form scrolls. */
+  review() {
+    const { plan, phrase } = this;
+    const type = (/** @type {any} */ e) => { this.typed = e.target.value; this.draw(); };
+    return html`${plan || this.planning ? html`<div class="plan" role="group" aria-label="Plan" tabindex="0" aria-live="polite"
+        aria-busy=${this.planning}><h3>Plan</h3>${plan ? planView(plan) : html`<p class="quiet">Loading…</p>`}</div>` : nothing}
       ${phrase ? html`<label class="field confirm"><span>Type <b>${phrase}</b> to confirm</span>
         <input autocomplete="off" spellcheck="false" .value=${this.typed} @input=${type}></label>` : nothing}
       ${this.progress ? html`<div class="text" role="status">${this.progress}</div>` : nothing}`;

@@ -22,7 +22,12 @@ export const state = (tone, word) => html`<span class="state ${tone}">${icon(ton
 /** A quiet label beside a name. */
 export const label = text => (text ? html`<span class="label">${text}</span>` : nothing);
 
-/** What stands above everything else on a page: tone as of state. */
+/**
+ * What stands above everything else on a page: tone as of state.
+ * @param {string} tone
+ * @param {unknown} text
+ * @param {unknown} [actions]
+ */
 export const notice = (tone, text, actions = nothing) =>
   html`<div class="notice ${tone}">${icon(tone)}<div>${text}</div><div class="buttons">${actions}</div></div>`;
 

@@ -4,22 +4,8 @@ import { html, nothing } from './lit/lit-html.js';
 import { call, Refusal } from './api.js';
 import { several } from './text.js';
 
-/**
- * @typedef {object} Change
- * @property {string} action
- * @property {string} kind
- * @property {string} text
- * @property {string} [name]
- * @property {{name: string, from?: string, to?: string}[]} [fields]
- * @property {number} [deleted_messages]
- * @property {boolean} [uncounted]
- * @property {number} [skipped_messages]
- * @property {number} [deleted_replicas]
- * @property {string[]} [widened_access]
- * @property {number} [survives]
- */
-
-/** @typedef {{changes: Change[], warnings?: string[], confirmation?: string}} Plan */
+/** @typedef {import('trine-api').OperationChange} Change */
+/** @typedef {Pick<import('trine-api').OperationPlan, 'warnings'|'confirmation'> & {changes: Change[]}} Plan */
 
 /**
  * @typedef {object} Request

@@ -11,7 +11,9 @@
  * @property {Record<string, string>} listeners
  * @property {boolean} shared
  * @property {string} [tag_header]
- * @property {object} [topic_forms] see protocol.TopicForms
+ * @property {string} [groups_endpoint]
+ * @property {string} [brokers_endpoint]
+ * @property {any} [topic_forms] see protocol.TopicForms
  */
 
 /** @type {Description[]} */

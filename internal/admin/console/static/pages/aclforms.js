@@ -1,3 +1,4 @@
+// @ts-check
 // The dialogs that add access rules and check a user's access, and the remedy for a rejected request.
 import { html, nothing } from '../lit/lit-html.js';
 import { get } from '../api.js';
@@ -6,6 +7,8 @@ import { state } from '../parts.js';
 import { ask as query, to } from '../route.js';
 import { several } from '../text.js';
 import { exchangeNames, groupNames, queueNames, topicNames, userNames, vhostNames } from './names.js';
+
+/** @import { AclsCreated } from 'trine-api' */
 
 /**
  * @typedef {object} Rule
@@ -136,7 +139,7 @@ export function addRule(values) {
   }
   return ask({
     title: 'Add an access rule', action: 'Add rule', requests,
-    done: ([response]) => `Added ${several(response.created, 'rule')}.`,
+    done: (/** @type {AclsCreated[]} */ [response]) => `Added ${several(response.created, 'rule')}.`,
     fields: withValues([
       { ...userField, help: 'A username, a certificate subject, the principal of a token, or * for everyone.' },
       { name: 'effect', label: 'Effect', value: 'allow', options: [['allow', 'Allow'], ['deny', 'Deny']],
@@ -184,6 +187,7 @@ export const commandLine = command => (command ? html`<code class="command">${co
 
 /**
  * Returns the control with which an administrator can allow a rejected request, or nothing.
+ * @param {any} page
  * @param {{ user?: string, remedy?: Record<string, string> }} event
  */
 export function remedyAction(page, { user, remedy }) {

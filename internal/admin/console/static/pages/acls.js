@@ -1,3 +1,4 @@
+// @ts-check
 // The access rules of Kafka and RocketMQ clients: as a page, and as a section of a user's page.
 import { html, nothing } from '../lit/lit-html.js';
 import { ask } from '../dialog.js';
@@ -59,7 +60,7 @@ function actions(page, values, addClass) {
 }
 
 function typeFilter(page, selected) {
-  const option = ([type, name]) => html`<option value=${type} ?selected=${type === selected}>${name}</option>`;
+  const option = (/** @type {string[]} */ [type, name]) => html`<option value=${type} ?selected=${type === selected}>${name}</option>`;
   return html`<label>Resource <select @change=${e => page.ask({ type: e.target.value || undefined })}>
     ${[['', 'All'], ...Object.entries(resourceTypes)].map(option)}</select></label>`;
 }

@@ -1,3 +1,4 @@
+// @ts-check
 // Downloading and restoring backups.
 import { html, nothing } from '../lit/lit-html.js';
 import { Refusal } from '../api.js';
@@ -148,7 +149,7 @@ function contents(page, items) {
 }
 
 /** @param {{ file: File, excerpt: Blob }} backup */
-const askRestore = ({ file, excerpt }, initial) => ask({
+const askRestore = ({ file, excerpt }, initial = {}) => ask({
   title: `Restore ${file.name}`, action: values => (values.force ? 'Overwrite and restore' : 'Restore'),
   text: 'Clients see no change until the whole file has been verified. If you restore everything, the users in the backup replace '
     + 'users with the same names, so you may have to log in again.',

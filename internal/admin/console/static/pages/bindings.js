@@ -1,3 +1,4 @@
+// @ts-check
 // Bindings between exchanges and queues, as both pages show them.
 import { html } from '../lit/lit-html.js';
 import { part } from '../api.js';

@@ -1,3 +1,4 @@
+// @ts-check
 // Blocking and unblocking users, on the pages of users.
 import { html, nothing } from '../lit/lit-html.js';
 import { part } from '../api.js';
@@ -6,6 +7,8 @@ import { notice, section } from '../parts.js';
 import { table } from '../table.js';
 import { moment, several } from '../text.js';
 import { userNames } from './names.js';
+
+/** @import { AdminBlockResult, AuthBlockedUser } from 'trine-api' */
 
 export const blockedPath = 'trine/v1/blocked-users';
 
@@ -19,12 +22,13 @@ export const blockUser = (name = '') => ask({
   result: ([response]) => blockResult(response),
 });
 
+/** @param {AdminBlockResult} result */
 function blockResult(result) {
   const closed = result.connections === undefined ? 'its connections' : several(result.connections, 'connection');
   return html`${result.warnings?.map(text => notice('warn', `The block may miss the intended user: ${text}`))}
     <p>Blocked user "${result.name}". Closed ${closed} and ended its console sessions.</p>
-    ${result.jobs.length ? jobTable(result.jobs) : html`<p>No shovel, upstream or link runs in its name.</p>`}
-    <p>Next steps:</p><ul class="lines">${result.next.map(step => html`<li>${step}</li>`)}</ul>`;
+    ${result.jobs?.length ? jobTable(result.jobs) : html`<p>No shovel, upstream or link runs in its name.</p>`}
+    <p>Next steps:</p><ul class="lines">${result.next?.map(step => html`<li>${step}</li>`)}</ul>`;
 }
 
 const jobTable = jobs => html`<div class="scroll"><table class="wrapping"><caption>Shovels, upstreams and links</caption>
@@ -39,7 +43,11 @@ export const unblockUser = name => ask({
   done: `Unblocked user "${name}".`,
 });
 
-/** Returns the section with the blocked names, if there are any. */
+/**
+ * Returns the section with the blocked names, if there are any.
+ * @param {any} page
+ * @param {AuthBlockedUser[]} all
+ */
 export const blockedUsers = (page, all) => (all.length ? section('Blocked users', table(page, {
   caption: 'Blocked users', class: 'wrapping', rows: all, key: b => b.name,
   columns: [

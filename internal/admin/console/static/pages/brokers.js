@@ -1,3 +1,4 @@
+// @ts-check
 // RocketMQ's brokers: their replication modes and settings.
 import { html, nothing } from '../lit/lit-html.js';
 import { ask } from '../dialog.js';
@@ -8,7 +9,9 @@ import { table } from '../table.js';
 import { count, none } from '../text.js';
 import { settingsTable } from './settings.js';
 
-const protocol = Object.values(descriptions).find(d => d.brokers_endpoint);
+/** @import { RocketmqHttpapiBroker } from 'trine-api' */
+
+const [protocol] = Object.values(descriptions).filter(d => d.brokers_endpoint);
 const listTitle = `${protocol.product} brokers`;
 const endpoint = name => protocol.brokers_endpoint + query({ name });
 
@@ -84,7 +87,10 @@ const modeChange = values => ({
   promote: canPromote(values) ? values.promote : undefined,
 });
 
-/** Changes the mode of brokers. The dialog starts with the values of the first. */
+/**
+ * Changes the mode of brokers. The dialog starts with the values of the first.
+ * @param {RocketmqHttpapiBroker[]} brokers
+ */
 function changeMode(brokers) {
   const [first] = brokers;
   const replicas = values => (values.mode === first.mode ? first.replicas : modes[values.mode].replicas);

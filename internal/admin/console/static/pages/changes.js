@@ -6,21 +6,30 @@ import { descriptions } from '../protocols.js';
 import { to } from '../route.js';
 import { several } from '../text.js';
 
+/** @import { HealthNode, HealthStream, MonitorDetail, MonitorPurged } from 'trine-api' */
+
 export { moveMessages } from './move.js';
 
-/** Returns the internal names of a queue, or of all partitions of a topic. */
-const streamsOf = o => (o.partition_list?.length ? o.partition_list.map(p => p.stream) : [o.stream]).filter(Boolean);
+/**
+ * Returns the internal names of a queue, or of all partitions of a topic.
+ * @param {MonitorDetail} o
+ */
+const streamsOf = o => (o.partition_list?.length ? o.partition_list.map(p => p.stream) : [o.stream]).filter(name => name !== undefined);
 
 const hasReplicas = values => !['single', 'default'].includes(values.mode);
 const hasMinimum = values => ['insync', 'pair'].includes(values.mode);
 
-/** Changes the replication mode and the number of replicas. */
+/**
+ * Changes the replication mode and the number of replicas.
+ * @param {unknown} page
+ * @param {MonitorDetail} o
+ */
 export async function changeReplication(page, o) {
+  /** @type {HealthStream[]} */
   const [now] = await get('trine/v1/streams?name=' + part(streamsOf(o)[0]));
   const known = descriptions[o.protocol]?.modes ?? [];
   const modes = [...(known.some(m => m.mode === now.mode) ? [] : [{ mode: now.mode, title: now.mode, help: '' }]), ...known,
     { mode: 'default', title: 'As configured', help: "Follow its own settings, its policies and the cluster's default number of replicas." }];
-  const current = { copies: now.copies, minimum: now.min_in_sync || '' };
   const number = text => (text === '' ? undefined : Number(text));
   const body = values => ({
     mode: values.mode,
@@ -37,18 +46,23 @@ export async function changeReplication(page, o) {
         changed: values => { // the server chooses a number that suits the new mode
           if (now.mode === 'single') values.copies = '';
         } },
-      { name: 'copies', label: 'Replicas', type: 'number', min: 1, max: 7, value: current.copies, placeholder: 'Default', when: hasReplicas },
-      { name: 'minimum', label: 'Minimum in-sync replicas', type: 'number', min: 1, value: current.minimum, placeholder: 'Default', when: hasMinimum },
+      { name: 'copies', label: 'Replicas', type: 'number', min: 1, max: 7, value: now.copies, placeholder: 'Default', when: hasReplicas },
+      { name: 'minimum', label: 'Minimum in-sync replicas', type: 'number', min: 1, value: now.min_in_sync || '', placeholder: 'Default', when: hasMinimum },
     ],
     requests: values => streamsOf(o).map(stream => ({ method: 'PATCH', path: 'trine/v1/streams?name=' + part(stream), body: body(values) })),
     done: `Changed the replication of "${o.name}".`,
   });
 }
 
-/** Selects the nodes that have the replicas, and the preferred leader. */
+/**
+ * Selects the nodes that have the replicas, and the preferred leader.
+ * @param {unknown} page
+ * @param {MonitorDetail} o
+ */
 export async function moveCopies(page, o) {
+  /** @type {[HealthNode[], HealthStream[]]} */
   const [all, [now]] = await Promise.all([get('trine/v1/nodes'), get('trine/v1/streams?name=' + part(streamsOf(o)[0]))]);
-  const current = now.members.map(member => member.node);
+  const current = (now.members ?? []).map(member => member.node);
   const nodes = all.filter(n => current.includes(n.node) || (n.state === 'alive' && !n.witness));
   function selected(values) {
     const leader = Number(values.first);
@@ -71,7 +85,7 @@ export const purge = (page, o) => ask({
   text: o.kind === 'queue' ? 'The messages will be deleted permanently, without dead-lettering. The queue and its unacknowledged messages are kept.'
     : 'The messages will be deleted permanently for all consumer groups. The topic is kept.',
   requests: () => ({ method: 'POST', path: 'trine/v1/purge', body: { protocol: o.protocol, vhost: o.vhost || undefined, name: o.name } }),
-  done: ([response]) => `Deleted ${several(response.purged, 'message')}.`,
+  done: (/** @type {MonitorPurged[]} */ [response]) => `Deleted ${several(response.purged, 'message')}.`,
 });
 
 export const deleteQueue = (page, o) => ask({

@@ -1,3 +1,4 @@
+// @ts-check
 // The dialog that creates a queue.
 import { html } from '../lit/lit-html.js';
 import { part } from '../api.js';

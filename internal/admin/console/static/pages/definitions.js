@@ -1,3 +1,4 @@
+// @ts-check
 // Exporting and importing definitions.
 import { html } from '../lit/lit-html.js';
 import { part } from '../api.js';

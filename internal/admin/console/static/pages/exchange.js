@@ -1,3 +1,4 @@
+// @ts-check
 // One exchange: where its messages go.
 import { html, nothing } from '../lit/lit-html.js';
 import { part } from '../api.js';

@@ -1,3 +1,4 @@
+// @ts-check
 // Exchanges of RabbitMQ's clients.
 import { html, nothing } from '../lit/lit-html.js';
 import { part } from '../api.js';

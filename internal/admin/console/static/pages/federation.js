@@ -1,3 +1,4 @@
+// @ts-check
 // Federation: upstreams, upstream sets and the status of their links.
 import { html, nothing } from '../lit/lit-html.js';
 import { part, remove } from '../api.js';
@@ -71,7 +72,7 @@ function linkTable(page, links) {
   });
 }
 
-/** @param {Parameter} p */
+/** @param {Record<string, any>} p a Parameter, or the values of a form */
 const pathOf = p => `parameters/${p.component}/${part(p.vhost)}/${part(p.name)}`;
 
 /** Returns a URI without its credentials and query, which only the edit form shows. */

@@ -1,3 +1,4 @@
+// @ts-check
 // Dialog fields with more than one input: quantities with a unit, and lists of names and values.
 import { html, nothing } from '../lit/lit-html.js';
 import { repeat } from '../lit/directives/repeat.js';
@@ -10,12 +11,12 @@ const quantities = {
 
 /**
  * Returns a field for dialog.js. In addition to its types, `type` can be duration, size or list.
- * @param {{ name: string, label: string, type?: string, unit?: string }} field
+ * @param {import('../field.js').Field & { unit?: string }} field
  */
 export function typedField(field) {
   if (field.type === 'list') return { ...field, type: 'text' };
-  const quantity = quantities[field.type];
-  if (!quantity) return { value: field.options?.[0][0], ...field };
+  const quantity = quantities[field.type ?? ''];
+  if (!quantity) return field;
   const value = { number: '', unit: field.unit ?? quantity.initial };
   return { ...field, value, input: (now, set) => quantityInput(field, now, set) };
 }

@@ -1,3 +1,4 @@
+// @ts-check
 // One consumer group: its lag and the reason for it, its partitions, members and settings.
 import { html, nothing } from '../lit/lit-html.js';
 import { maybe } from '../api.js';
@@ -11,6 +12,8 @@ import { change, count, lasting, none, several } from '../text.js';
 import { loadAllowed } from './allowed.js';
 import { groupKind, groupState } from './groups.js';
 import { settingsTable } from './settings.js';
+
+/** @import { MonitorGroup, MonitorMove, MonitorMoved } from 'trine-api' */
 
 export const title = route => `Group ${route.args[0]}`;
 
@@ -93,6 +96,7 @@ const memberTable = (page, g) => table(page, {
 
 const memberName = (g, id) => (id ? g.members?.find(m => m.id === id)?.client || id : state('idle', 'unassigned'));
 
+/** @param {MonitorGroup} g */
 const deleteGroup = g => ask({
   title: `Delete group ${g.name}`, action: 'Delete group',
   text: 'Its offsets will be deleted. Consumers that join this group later start from the position that their ' +
@@ -104,6 +108,7 @@ const deleteGroup = g => ask({
 
 const positions = [['', 'Select a position'], ['first', 'Earliest'], ['last', 'Latest'], ['time', 'Specific time'], ['offset', 'Specific offset']];
 
+/** @param {MonitorGroup} g */
 function resetOffsets(g) {
   const topics = [...new Set((g.partitions ?? []).map(p => p.topic))];
   const body = values => ({
@@ -120,11 +125,12 @@ function resetOffsets(g) {
       { name: 'offset', label: 'Offset in each partition', type: 'number', min: 0, required: true, when: values => values.to === 'offset' },
     ],
     requests: values => ({ method: 'POST', path: 'trine/v1/group/offsets', body: body(values) }),
-    result: ([response]) => html`<p>Reset the offsets of group "${g.name}". To undo this, note the previous offsets.</p>
-      ${offsetChanges(response.partitions)}`,
+    result: (/** @type {MonitorMoved[]} */ [response]) => html`<p>Reset the offsets of group "${g.name}". To undo this, note the previous offsets.</p>
+      ${offsetChanges(response.partitions ?? [])}`,
   });
 }
 
+/** @param {MonitorMove[]} list */
 const offsetChanges = list => html`<div class="scroll"><table class="wrapping"><caption>Offset changes</caption>
   <thead><tr><th scope="col">Partition</th><th scope="col" class="number">Previous offset</th><th scope="col" class="number">New offset</th></tr></thead>
   <tbody>${list.map(p => html`<tr><td>${p.topic} ${p.broker} ${p.partition}</td><td class="number">${count(p.from)}</td>

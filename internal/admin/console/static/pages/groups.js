@@ -1,3 +1,4 @@
+// @ts-check
 // The list of Kafka's and RocketMQ's consumer groups.
 import { html, nothing } from '../lit/lit-html.js';
 import { ask } from '../dialog.js';
@@ -13,7 +14,7 @@ import { nameField } from './names.js';
 export const title = 'Consumer groups';
 
 /** The protocol whose groups can be created and configured, if any. */
-const configurable = Object.values(descriptions).find(d => d.groups_endpoint);
+const [configurable] = Object.values(descriptions).filter(d => d.groups_endpoint);
 
 export async function load(get, route) {
   const [list, allowed] = await Promise.all([
@@ -99,7 +100,7 @@ async function newGroup() {
     requests(values) {
       const entered = settingFields.filter(f => values[f.name]).map(f => [f.name, String(values[f.name]).trim()]);
       const settings = withPairs(Object.fromEntries(entered), values.other);
-      return { method: 'POST', path: configurable.groups_endpoint, body: { name: values.name, settings } };
+      return { method: 'POST', path: String(configurable.groups_endpoint), body: { name: values.name, settings } };
     },
     done: (_, values) => `Created group "${values.name}".`,
     next: values => toGroup({ protocol: configurable.id, name: values.name }),

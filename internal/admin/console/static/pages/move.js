@@ -6,8 +6,9 @@ import { ask } from '../dialog.js';
 import { count, several } from '../text.js';
 import { queueNames } from './names.js';
 
+/** @import { MonitorMovedMessages } from 'trine-api' */
 /** @import { Work } from '../plan.js' */
-/** @typedef {{ moved: number, left: number, stopped?: 'canceled'|'stalled' }} Outcome */
+/** @typedef {MonitorMovedMessages & { stopped?: 'canceled'|'stalled' }} Outcome */
 
 const batchTime = 500; // milliseconds per request, which is also how long canceling takes
 
@@ -24,6 +25,7 @@ export async function moveInBatches(path, body, { signal, progress }) {
   let total;
   progress(html`<div class="progress"><progress aria-label="Progress"></progress><span>Moving messages…</span></div>`);
   for (;;) {
+    /** @type {MonitorMovedMessages} */
     const batch = await post(path, { ...body, time_limit_ms: batchTime }).catch(e => {
       if (!moved || !(e instanceof Refusal)) throw e;
       throw new Refusal(e.status, e.message, [{ action: 'run', kind: 'queue', text: `Move ${several(moved, 'message')}` }, ...e.done]);

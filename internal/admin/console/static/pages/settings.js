@@ -1,3 +1,4 @@
+// @ts-check
 // The settings of a topic, consumer group or broker: a table, and a dialog that changes one of them.
 import { html, nothing } from '../lit/lit-html.js';
 import { ask } from '../dialog.js';
@@ -5,16 +6,7 @@ import { label } from '../parts.js';
 import { table } from '../table.js';
 import { bytes, lasting, none } from '../text.js';
 
-/**
- * @typedef {object} Setting
- * @property {string} name
- * @property {string} value
- * @property {string} default
- * @property {boolean} overridden
- * @property {string} [description]
- * @property {boolean} [no_effect]
- * @property {string} [warning]
- */
+/** @import { MonitorSetting as Setting } from 'trine-api' */
 
 /** Returns a large number of milliseconds or bytes in a readable unit, and '' for other values. */
 function readable(name, value) {
@@ -24,19 +16,20 @@ function readable(name, value) {
 }
 
 /** Sorts overridden settings first, and those without effect last. */
-const rank = setting => (setting.overridden ? 0 : 1 + Boolean(setting.no_effect));
+const rank = setting => (setting.overridden ? 0 : 1 + Number(Boolean(setting.no_effect)));
 
 /** Lets a narrow column break a name after its dots and before its capitals. */
 const breakable = name => name.split(/(?<=\.)|(?=[A-Z])/).map(piece => html`${piece}<wbr>`);
 
 /**
  * Shows settings in a table.
+ * @param {any} page
  * @param {{ caption: string, settings: Setting[], path?: string|false, empty?: unknown }} options
  *   path is the endpoint that changes them with PATCH; without it, they are read-only
  */
 export function settingsTable(page, { caption, settings, path, empty }) {
   const edit = s => html`<button type="button" aria-label=${`Edit ${s.name}`}
-    @click=${() => editSetting(path, s)}>Edit</button>`;
+    @click=${() => editSetting(String(path), s)}>Edit</button>`;
   return table(page, {
     caption, empty, class: 'wrapping', key: s => s.name,
     rows: settings.toSorted((a, b) => rank(a) - rank(b)),
@@ -51,6 +44,10 @@ export function settingsTable(page, { caption, settings, path, empty }) {
   });
 }
 
+/**
+ * @param {string} path
+ * @param {Setting} setting
+ */
 function editSetting(path, setting) {
   function requests(values) {
     const value = values.reset ? null : values.value.trim();

@@ -1,3 +1,4 @@
+// @ts-check
 // Topics and streams that are shared between protocols: the list of all of them, and the section on an object's page.
 import { html, nothing } from '../lit/lit-html.js';
 import { get as request } from '../api.js';

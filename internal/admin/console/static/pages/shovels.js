@@ -1,3 +1,4 @@
+// @ts-check
 // Shovels, which move messages between queues and brokers.
 import { html, nothing } from '../lit/lit-html.js';
 import { part, remove } from '../api.js';
@@ -11,7 +12,7 @@ export const title = 'Shovels';
 
 export const load = async get => (await get('shovels')).map(s => ({ ...s, state: s.trine_state ?? s.state }));
 
-/** @typedef {Record<string, any>} Shovel an entry of GET /api/shovels */
+/** @typedef {{ vhost: string, name: string } & Record<string, any>} Shovel an entry of GET /api/shovels */
 
 const tones = { running: 'ok', flow: 'ok', starting: 'idle', blocked: 'warn', stopped: 'warn', terminated: 'bad' };
 

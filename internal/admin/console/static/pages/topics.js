@@ -1,3 +1,4 @@
+// @ts-check
 // Creating, configuring and deleting topics. Each protocol describes its forms (see protocol.TopicForms).
 import { html } from '../lit/lit-html.js';
 import { get, maybe } from '../api.js';
@@ -76,7 +77,7 @@ async function changeTopic(topic, form) {
   await ask({
     title: `${form.title}: ${topic.name}`, text: form.text, action: form.title,
     fields: form.fields.map(field =>
-      ({ ...formField(field), value: current[field.name] ?? field.options?.[0][0], placeholder: undefined, required: true })),
+      ({ ...formField(field), value: current[field.name], placeholder: undefined, required: true })),
     requests: values => ({ method: 'PATCH', path, body: requestBody(form.fields, field => values[field.name]) }),
     done: `Updated topic "${topic.name}".`,
   });
@@ -96,7 +97,7 @@ export const deleteTopic = topic => ask({
 export async function loadSettings(load, { protocol, name }) {
   try {
     return await load(endpoint(protocol, name));
-  } catch (problem) {
+  } catch (/** @type {any} */ problem) {
     if ([401, 403].includes(problem.status)) {
       return { unavailable: 'You do not have permission to view the settings of this topic.' };
     }

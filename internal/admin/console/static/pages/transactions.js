@@ -1,3 +1,4 @@
+// @ts-check
 // Kafka's open transactions and RocketMQ's pending half messages.
 import { html, nothing } from '../lit/lit-html.js';
 import { ask } from '../dialog.js';
@@ -7,6 +8,8 @@ import { ask as query, toGroup } from '../route.js';
 import { table } from '../table.js';
 import { count, lasting, none } from '../text.js';
 import { groupTabs } from './groups.js';
+
+/** @import { MonitorTransaction } from 'trine-api' */
 
 export const title = 'Transactions';
 
@@ -76,6 +79,7 @@ function consequence(t) {
   return t.state === 'hanging' ? `${records} of this partition.` : `${records}, and its producer's commit will fail.`;
 }
 
+/** @param {MonitorTransaction} t */
 function abort(t) {
   return ask({
     title: `Abort transaction ${t.id}`, action: 'Abort transaction', danger: true,

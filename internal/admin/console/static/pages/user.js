@@ -1,3 +1,4 @@
+// @ts-check
 // One user: tags, password, permissions and access rules.
 import { html, nothing } from '../lit/lit-html.js';
 import { part } from '../api.js';
@@ -11,6 +12,8 @@ import { blockedPath, blockUser, unblockUser } from './blockedusers.js';
 import { limits } from './limits.js';
 import { permissions } from './permissions.js';
 import { roles } from './users.js';
+
+/** @import { AuthBlockedUser } from 'trine-api' */
 
 export const title = route => `User ${route.args[0]}`;
 
@@ -49,6 +52,7 @@ const deleteUser = user => ask({
   next: () => to('users'),
 });
 
+/** @param {AuthBlockedUser} block */
 const blockNotice = block => notice('bad', `This user cannot log in. It has been blocked since ${moment(block.since)}.`,
   html`<button type="button" @click=${() => unblockUser(block.name)}>Unblock</button>`);
 

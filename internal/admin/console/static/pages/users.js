@@ -1,3 +1,4 @@
+// @ts-check
 // Who may use the broker.
 import { html } from '../lit/lit-html.js';
 import { part } from '../api.js';

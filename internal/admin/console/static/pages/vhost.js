@@ -1,3 +1,4 @@
+// @ts-check
 // One virtual host: who may use it, and its limits.
 import { html, nothing } from '../lit/lit-html.js';
 import { maybe, part, Refusal } from '../api.js';

@@ -1,3 +1,4 @@
+// @ts-check
 // Virtual hosts: parts of the broker with their own queues, exchanges and permissions.
 import { html, nothing } from '../lit/lit-html.js';
 import { part } from '../api.js';
