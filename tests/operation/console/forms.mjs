@@ -267,6 +267,31 @@ await run(page, {
     await assert.rejects(api('GET', 'users/forms.ignored'), /404/);
   },
 
+  async 'the plan and the buttons of a long form stay in view, and long names fit'() {
+    const name = 'forms.' + 'VeryLongName'.repeat(10);
+    await user(name, 'monitoring');
+    await api('PUT', `user-limits/${name}/max-channels`, { value: 1 });
+    await api('PUT', `policies/%2F/${name}`, { pattern: name, definition: { 'dead-letter-exchange': name } });
+    await openDialog('#/queues', 'Create queue');
+    await fill({ name });
+    for (const summary of await dialog.locator('summary').all()) await summary.press('Enter');
+    await checkView(page, 'long queue form');
+    const desktop = page.viewportSize();
+    for (const size of [{ width: 390, height: 844 }, { width: 1280, height: 800 }]) {
+      await page.setViewportSize(size);
+      await field('name').scrollIntoViewIfNeeded();
+      for (const part of [plan, dialog.getByRole('button', { name: 'Create queue' })]) {
+        const box = await part.boundingBox();
+        assert.ok(box.y > 0 && box.y + box.height < size.height, `${JSON.stringify(box)} at a width of ${size.width}`);
+      }
+    }
+    await page.setViewportSize(desktop);
+    await submit('Create queue');
+    await heading(name).waitFor();
+    for (const address of [`#/users/${name}`, `#/policies/%2F/${name}`, '#/policies', '#/limits']) await checkPage(page, address);
+    for (const path of ['queues/%2F/', 'policies/%2F/', 'users/']) await api('DELETE', path + name);
+  },
+
   async 'connection limits are added on all three pages, and the user of a team sees only her own'() {
     await user('forms.ann', 'policymaker', fullAccess, 'forms.team');
     for (const [address, button, values] of [['#/users/forms.ann', 'Add user limit', { value: '11' }],

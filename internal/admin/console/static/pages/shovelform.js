@@ -36,7 +36,7 @@ function valuesOf(definition, hasCredentials) {
   };
   for (const side of sides) {
     const uris = [definition[`${side}-uri`] ?? []].flat();
-    values[`${side}-uri`] = hasCredentials || uris.every(localVHost) ? uris.join(' ') : '';
+    values[`${side}-uri`] = hasCredentials || uris.every(localVHost) ? uris.join('\n') : '';
     values[`${side}-type`] = uris.length && !definition[`${side}-queue`] ? 'exchange' : 'queue';
     for (const key of targetKeys) values[`${side}-${key}`] = definition[`${side}-${key}`] ?? '';
   }
@@ -81,8 +81,8 @@ function endFields(side, label, vhost) {
     return local ? names(local, values[`${side}-${key}`]) : [];
   };
   return [
-    { name: `${side}-uri`, label: `${label} URI`, placeholder: 'amqps://user:password@host/vhost', required: Boolean(vhost),
-      help: vhost ? 'amqp:///VHOST is this cluster.' : 'Leave it empty for this cluster.' },
+    { name: `${side}-uri`, label: `${label} URI`, rows: 1, placeholder: 'amqps://user:password@host/vhost', required: Boolean(vhost),
+      help: vhost ? 'A URI without a host refers to this cluster.' : 'Leave it empty for this cluster.' },
     { name: `${side}-type`, label: `${label} type`, options: [['queue', 'Queue'], ['exchange', 'Exchange']] },
     { name: `${side}-queue`, label: `${label} queue`, required: true, isName: !vhost, suggest: suggest(queueNames, 'queue'), when: is('queue') },
     { name: `${side}-exchange`, label: `${label} exchange`, required: side === 'src', isName: !vhost, suggest: suggest(exchangeNames, 'exchange'),
