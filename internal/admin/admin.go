@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"path"
@@ -210,6 +211,10 @@ func (a *Admin) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (a *Admin) serveHTTP(w http.ResponseWriter, r *http.Request) {
 	if _, err := a.seam(); err != nil && a.lacksAPIRoute(r) { // a starting node has not added all routes yet
 		httpjson.WriteProblem(w, http.StatusServiceUnavailable, core.KindOf(err), err)
+		return
+	}
+	if a.ignoresDryRun(r) {
+		httpjson.WriteProblem(w, http.StatusBadRequest, core.Invalid, errors.New("this endpoint has no dry run"))
 		return
 	}
 	if a.side.Load() != nil && a.work != nil && strings.HasPrefix(r.URL.Path, "/api/") {

@@ -50,8 +50,8 @@ func (a *Admin) requeue(r *httpjson.Request, _ httpjson.None, q QueueRef) (*oper
 // MoveMessages is a request to move the ready messages of a queue.
 type MoveMessages struct {
 	VHost string    `json:"vhost,omitempty" doc:"the virtual host of both queues (default /)"`
-	From  QueueName `json:"from" required:"true" doc:"the source's name, or an object with protocol, vhost and name"`
-	To    QueueName `json:"to" required:"true" doc:"the destination, in the same form"`
+	From  QueueName `json:"from" required:"true" text:"ok" doc:"the source's name, or an object with protocol, vhost and name"`
+	To    QueueName `json:"to" required:"true" text:"ok" doc:"the destination, in the same form"`
 
 	TimeLimit int64 `json:"time_limit_ms,omitempty" minimum:"100" maximum:"7000" doc:"how long this request moves messages (default 7,000)"`
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"trine/internal/admin/openapi"
@@ -27,15 +28,31 @@ func (a *Admin) Route(routes ...httpjson.Route) {
 	defer a.table.mu.Unlock()
 	a.table.routes = append(a.table.routes, routes...)
 	for _, route := range routes {
-		a.mux.HandleFunc(route.Method()+" "+route.Path(), func(w http.ResponseWriter, r *http.Request) {
+		a.mux.Handle(route.Method()+" "+route.Path(), routeHandler(func(w http.ResponseWriter, r *http.Request) {
 			s, err := a.seam()
 			if err != nil {
 				httpjson.WriteProblem(w, httpjson.Status(err), core.KindOf(err), err)
 				return
 			}
 			httpjson.API{Gate: s.gate, Cluster: s.Cluster(), Nodes: s.nodes}.Serve(&route, w, r)
-		})
+		}))
 	}
+}
+
+// routeHandler serves an httpjson.Route, which either plans a dry run or refuses it.
+type routeHandler http.HandlerFunc
+
+func (h routeHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h(w, r) }
+
+// ignoresDryRun reports whether r is a dry run that its handler would carry out, such as a logout. A handler whose pattern
+// has no method has routes of its own, and checks their parameters itself.
+func (a *Admin) ignoresDryRun(r *http.Request) bool {
+	if r.Method == http.MethodGet || !r.URL.Query().Has("dry_run") {
+		return false
+	}
+	handler, pattern := a.mux.Handler(r)
+	_, typed := handler.(routeHandler)
+	return !typed && strings.HasPrefix(pattern, r.Method+" ")
 }
 
 // viewer returns the serving node and the caller, for the handler of a route.

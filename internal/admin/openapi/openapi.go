@@ -57,6 +57,9 @@ func Describe(routes []httpjson.Route, release string) *huma.OpenAPI {
 			if f.Tag.Get("required") == "true" {
 				s.Required = append(s.Required, httpjson.NameOf(f, "json"))
 			}
+			if f.Tag.Get("text") == "ok" {
+				allowText(s.Properties[httpjson.NameOf(f, "json")])
+			}
 			if b.changes[b.inputs.TypeFromRef(schemaPrefix+name)] {
 				refuseEmpty(s.Properties[httpjson.NameOf(f, "json")], f)
 			}
@@ -105,6 +108,11 @@ func allowNull(s *huma.Schema, t reflect.Type) {
 			s.Properties[name] = &huma.Schema{Description: p.Description, AnyOf: []*huma.Schema{{Ref: p.Ref}, {Type: "null"}}}
 		}
 	}
+}
+
+// allowText adds a string as an alternative to a reference to an object.
+func allowText(s *huma.Schema) {
+	s.AnyOf, s.Ref = []*huma.Schema{{Type: huma.TypeString, MinLength: new(1)}, {Ref: s.Ref}}, ""
 }
 
 func (b builder) operation(r *httpjson.Route) *huma.Operation {

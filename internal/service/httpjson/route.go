@@ -57,6 +57,7 @@ type Spec struct {
 //	empty:"ok"       accepts an empty value, which is otherwise refused
 //	enum:"a,b"       lists the valid strings
 //	minimum, maximum limit an integer
+//	text:"ok"        describes an object that a string can replace; its type must decode both
 //	hidden:"true"    omits a parameter that only nodes send from the description
 type Route struct {
 	Spec
@@ -104,7 +105,7 @@ func Call[Q, B, R any](s Spec, handle func(*Request, Q, B) (R, error)) Route {
 	route.serve = func(w http.ResponseWriter, r *Request) error {
 		var q Q
 		var body B
-		if err := DecodeQuery(r.URL.RawQuery, &q); err != nil {
+		if err := r.decodeQuery(&q); err != nil {
 			return err
 		}
 		if err := route.decodeBody(r.Request, &body, Decode); err != nil {
@@ -125,7 +126,7 @@ func Stream[B, R, Q any](s Spec, handle func(http.ResponseWriter, *Request, Q) e
 	route := newRoute[Q, B, R](s)
 	route.serve = func(w http.ResponseWriter, r *Request) error {
 		var q Q
-		if err := DecodeQuery(r.URL.RawQuery, &q); err != nil {
+		if err := r.decodeQuery(&q); err != nil {
 			return err
 		}
 		return handle(w, r, q)
@@ -163,6 +164,21 @@ func Change[Q, B, R any](s Spec, plan func(*Request, Q, B) (*operation.Op[R], er
 		return err
 	}
 	return route
+}
+
+// decodeQuery stores the request's query in the struct q. A node of the previous release forwards the empty parameters of
+// its caller, and means them as omitted.
+func (r *Request) decodeQuery(q any) error {
+	if !r.fromNode {
+		return DecodeQuery(r.URL.RawQuery, q)
+	}
+	query := r.URL.Query()
+	for _, f := range Parameters(reflect.TypeOf(q).Elem(), "query") {
+		if name := NameOf(f, "query"); query.Get(name) == "" && f.Tag.Get("empty") != "ok" {
+			query.Del(name)
+		}
+	}
+	return DecodeQuery(query.Encode(), q)
 }
 
 func (s *Spec) decodeBody(r *http.Request, body any, decode func(io.Reader, any) error) error {

@@ -150,7 +150,7 @@ func badBodies(t *testing.T, valid string, s *schema) (bodies []string) {
 	}
 	withLast("dryrun", "true")
 	for name, field := range s.Properties {
-		if field.Type != nil || field.Ref != "" {
+		if field.Type != nil || field.Ref != "" || field.AnyOf != nil {
 			withLast(name, "[[1]]")
 		}
 		if field.MinLength > 0 || field.Enum != nil {

@@ -82,6 +82,9 @@ func (d *description) typeName(s *schema) string {
 	if s.Items != nil {
 		return "list of " + d.typeName(s.Items) + "s"
 	}
+	if len(s.AnyOf) == 2 {
+		return d.typeName(s.AnyOf[0]) + " or " + d.typeName(s.AnyOf[1])
+	}
 	if alternatives, ok := s.Type.([]any); ok { // the second one is null
 		return fmt.Sprint(alternatives[0])
 	}
