@@ -170,7 +170,7 @@ func (d *LocalConn) PublishAll(ctx context.Context, exchange string, messages []
 			outcome = bulk.NotStored
 			failure = fmt.Errorf("exchange %q did not route the message to any queue (routing key %q)", exchange, messages[i].Key)
 		case !c.answered:
-			failure = err
+			failure = withoutReplyCode(err)
 			if refusal, is := err.(*wire.Error); is && len(messages) == 1 && refusal.Code != wire.InternalError {
 				outcome = bulk.NotStored
 			}
@@ -187,6 +187,24 @@ func (d *LocalConn) PublishAll(ctx context.Context, exchange string, messages []
 		}
 	}
 	return ok
+}
+
+// plainRefusal is an AMQP error whose text lacks the name of its reply code.
+type plainRefusal struct{ cause *wire.Error }
+
+func (r plainRefusal) Error() string { return r.cause.Text }
+func (r plainRefusal) Unwrap() error { return r.cause }
+
+// withoutReplyCode rewords an AMQP error for Trine's API, and returns other errors unchanged.
+func withoutReplyCode(err error) error {
+	refusal, ok := err.(*wire.Error)
+	if !ok {
+		return err
+	}
+	if denial := auth.DenialIn(refusal); denial != nil {
+		return denial
+	}
+	return plainRefusal{refusal}
 }
 
 // IgnoreCC makes the connection route messages only by their routing key, and not by their CC and BCC headers.

@@ -43,3 +43,12 @@ func TestPublishAllReportsReturnsOfARecentHistoryExchange(t *testing.T) {
 		t.Errorf("outcomes are %v, want %v (ok is %t, error is %v)", results.Outcomes, want, ok, results.Err())
 	}
 }
+
+func TestPublishAllReportsARefusalWithoutItsReplyCode(t *testing.T) {
+	b := newBacklog(t, socket.NodeBytesMax)
+	results := &bulk.Results{Outcomes: make([]bulk.Outcome, 1)}
+	b.PublishAll(b.ctx, "missing", []LocalMessage{{Properties: wire.NoProperties}}, 0, results)
+	if err, want := results.Err(), "no exchange 'missing' in vhost '/'"; err == nil || err.Error() != want {
+		t.Errorf("got the error %v, want %q", err, want)
+	}
+}
