@@ -373,6 +373,11 @@ func (s connectionAPI) closeConnectionsOf(c *call, _ noQuery) (*operations.Op, e
 	if err != nil {
 		return nil, err
 	}
+	var changes []operation.Change
+	if c.is(administrators) || auth.NameMatches(user, c.AuditBackend(), c.User) { // other users can close only their own
+		changes = append(changes, operation.Change{Action: operation.Run, Kind: "user", Name: user,
+			Text: fmt.Sprintf("Close all other connections of user %q", user)})
+	}
 	op.Add(func(ctx context.Context) error {
 		if s.o.DisconnectUser != nil {
 			if err := s.o.DisconnectUser(ctx, c.Principal, user, c.closeReason()); err != nil {
@@ -380,7 +385,7 @@ func (s connectionAPI) closeConnectionsOf(c *call, _ noQuery) (*operations.Op, e
 			}
 		}
 		return c.incomplete()
-	}, operation.Change{Action: operation.Run, Kind: "user", Name: user, Text: fmt.Sprintf("Close all other connections of user %q", user)})
+	}, changes...)
 	return op, nil
 }
 

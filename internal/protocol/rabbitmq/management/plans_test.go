@@ -292,3 +292,14 @@ func TestQueuesThatAreDeletedWithTheirVHostAreAudited(t *testing.T) {
 		t.Errorf("no record names the queue: %+v", records)
 	}
 }
+
+func TestPlanOmitsConnectionsThatTheCallerMayNotClose(t *testing.T) {
+	s := newStageWithUsers(t)
+	s.want(201, "PUT", "users/ann", object{"password": "ann", "tags": "management"})
+	for user, want := range map[string]int{"ann": 1, "bob": 0} {
+		status, plan, _ := s.askAs("ann", "DELETE", "connections/username/"+user+"?dry_run=true", nil)
+		if changes, _ := plan.(object)["changes"].([]any); status != 200 || len(changes) != want {
+			t.Errorf("connections of %s: got %d %v, want %d changes", user, status, plan, want)
+		}
+	}
+}
