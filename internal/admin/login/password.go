@@ -13,6 +13,9 @@ import (
 // newSessionTimeout limits how long a login waits for the cluster metadata.
 const newSessionTimeout = 1200 * time.Millisecond
 
+// logoutTimeout limits how long a logout waits for the cluster metadata.
+const logoutTimeout = 3 * time.Second
+
 // response is the body of a successful login, in RabbitMQ's format.
 type response struct {
 	User  user   `json:"user"`
@@ -69,13 +72,27 @@ func (h Handler) logIn(w http.ResponseWriter, r *http.Request) {
 
 func (h Handler) logOut(w http.ResponseWriter, r *http.Request) {
 	auth.SetSessionCookies(w, r, r.TLS != nil)
-	if s, err := h.Sessions(); err == nil {
-		if location := s.endTokenSession(r); location != "" {
-			write(w, http.StatusOK, redirect{location})
-			return
-		}
+	s, err := h.Sessions()
+	var location string
+	if err == nil {
+		session, _, _ := s.gate.SessionOf(r) // nil without single sign-on
+		ctx, cancel := context.WithTimeout(r.Context(), logoutTimeout)
+		defer cancel()
+		err = s.gate.EndSession(ctx, r)
+		location = s.endTokenSession(r, session)
 	}
-	w.WriteHeader(http.StatusNoContent)
+	switch {
+	case location != "":
+		if err != nil {
+			s.log.Warn("failed to end a console session; it lasts until its token expires", "err", err)
+		}
+		write(w, http.StatusOK, redirect{location})
+	case err != nil && auth.HasSession(r):
+		refuse(w, http.StatusServiceUnavailable, "service_unavailable",
+			"the cluster is unavailable, so a copy of the session's cookie stays valid until it expires")
+	default:
+		w.WriteHeader(http.StatusNoContent)
+	}
 }
 
 // WhoAmI answers GET /api/whoami with the name and the tags of the caller.

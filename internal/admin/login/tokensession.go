@@ -59,6 +59,7 @@ func (s *Sessions) storeSession(w http.ResponseWriter, r *http.Request, session 
 			"monitoring or administrator tag", p.User)
 	}
 	if name == "" {
+		session.ID = s.gate.NewSessionID()
 		session.Ends = s.gate.SessionStart(p, s.gate.Now()).Add(auth.SessionMax)
 	}
 	session.Token = p.Token.Encode()
@@ -116,9 +117,8 @@ const revokeTimeout = 3 * time.Second
 
 // endTokenSession revokes the refresh token of a single sign-on session. It returns the URL at which the user also
 // logs out of the provider, or "" if there is none.
-func (s *Sessions) endTokenSession(r *http.Request) string {
-	session, _, err := s.gate.SessionOf(r)
-	if err != nil || session.ConsoleURL == "" {
+func (s *Sessions) endTokenSession(r *http.Request, session *auth.TokenSession) string {
+	if session == nil || session.ConsoleURL == "" {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), revokeTimeout)

@@ -22,6 +22,7 @@ const (
 
 // backendSession is a session that began with an external backend. The client has it in encrypted form.
 type backendSession struct {
+	ID           string    `json:"id,omitempty"` // see NewSessionID
 	User         string    `json:"user"`
 	Authn        string    `json:"authn"`
 	Authz        string    `json:"authz"`
@@ -39,7 +40,7 @@ func (g *Gate) NewSessionFor(ctx context.Context, p Principal, now time.Time) (s
 		token, err := g.NewSession(ctx, p.User, now)
 		return token, SessionMax, err
 	}
-	s := backendSession{User: p.User, Authn: Internal, Authz: Internal, Ends: g.SessionStart(p, now).Add(BackendSessionMax)}
+	s := backendSession{ID: g.NewSessionID(), User: p.User, Authn: Internal, Authz: Internal, Ends: g.SessionStart(p, now).Add(BackendSessionMax)}
 	if p.CheckedBy != "" {
 		s.Authn, s.RecheckAuthn = p.CheckedBy, p.recheck
 	}
@@ -66,7 +67,7 @@ func (g *Gate) resumeBackendSession(ctx context.Context, token string, i socket.
 		return Principal{}, err
 	}
 	at := slices.IndexFunc(g.chain.steps, func(x step) bool { return x.authn.name == s.Authn && x.authz.name == s.Authz })
-	if at < 0 || !now.Before(s.Ends) || s.Authn == Internal && !g.isEnabledUser(s.User) {
+	if at < 0 || !now.Before(s.Ends) || g.hasEnded(s.ID) || s.Authn == Internal && !g.isEnabledUser(s.User) {
 		return Principal{}, ErrSessionEnded
 	}
 	p := Principal{User: s.User, Addr: Addr(i)}

@@ -131,3 +131,22 @@ func TestDirectoryNamesMatchInAnyCase(t *testing.T) {
 	authtest.Equal(t, "another user", identityPrincipal(auth.Identity{Name: "ann", Backend: "ldap"}).Is("ldap", "bob"), false)
 	authtest.Equal(t, "backends in a listing", []string{auth.BackendOf("ldap", false), auth.BackendOf("", true)}, []string{"ldap", "oauth"})
 }
+
+func TestEndSessionEndsOnlyThatSession(t *testing.T) {
+	for _, c := range []auth.Credentials{localLogin("ann"), directoryLogin("bob")} {
+		simulate(t, localAndLDAP, func(t *testing.T, f *fixture) {
+			logOut := func(session string) error {
+				return f.EndSession(t.Context(), f.request("DELETE", "Cookie", auth.SessionCookie+"="+session))
+			}
+			ended, other := f.newSession(c), f.newSession(c)
+			authtest.Error(t, "logout", logOut(ended), "")
+			authtest.Error(t, "logout with an altered token", logOut(other+"AAAA"), "")
+			authtest.Error(t, "ended session", authtest.ErrorOf(f.resume(ended)), sessionEnded)
+			authtest.Error(t, "other session", authtest.ErrorOf(f.resume(other)), "")
+
+			time.Sleep(auth.SessionMax + 2*time.Hour)
+			authtest.Error(t, "later logout", logOut(f.newSession(c)), "")
+			authtest.Equal(t, "stored logouts", len(f.meta.List("nodes/logout/")), 1)
+		})
+	}
+}

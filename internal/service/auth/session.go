@@ -48,6 +48,9 @@ func (g *Gate) NewSession(ctx context.Context, user string, now time.Time) (stri
 	}
 	ends := g.SessionStart(Principal{User: user}, now).Add(SessionMax)
 	said := strconv.FormatInt(ends.Unix(), 10) + "." + encodePart([]byte(user))
+	if id := g.NewSessionID(); id != "" {
+		said += "." + id
+	}
 	return said + "." + encodePart(signSession(secret, said, a)), nil
 }
 
@@ -59,30 +62,46 @@ func (g *Gate) resume(ctx context.Context, token string, i socket.Info, now time
 	if strings.HasPrefix(token, backendSessionPrefix) {
 		return g.resumeBackendSession(ctx, token, i, now)
 	}
-	cut := strings.LastIndexByte(token, '.')
-	if cut < 0 {
+	s, err := g.verifyLocalSession(ctx, token, now)
+	if err != nil {
+		return Principal{}, err
+	}
+	if g.hasEnded(s.id) {
 		return Principal{}, ErrSessionEnded
 	}
-	until, name, _ := strings.Cut(token[:cut], ".")
+	if err := g.Snapshot().checkSession(s.user, Internal, "", s.ends.Add(-SessionMax)); err != nil {
+		return Principal{}, err
+	}
+	p := Principal{User: s.user, Addr: Addr(i)}
+	return p, g.admitLocalPassword(g.Snapshot(), p)
+}
+
+// localSession is the content of a token from NewSession.
+type localSession struct {
+	user, id string
+	ends     time.Time
+}
+
+// verifyLocalSession checks the signature and the expiry of a token from NewSession.
+func (g *Gate) verifyLocalSession(ctx context.Context, token string, now time.Time) (localSession, error) {
+	signed, last, _ := strings.CutLast(token, ".")
+	until, rest, _ := strings.Cut(signed, ".")
+	name, id, _ := strings.Cut(rest, ".")
 	unix, err := strconv.ParseInt(until, 10, 64)
 	user, errName := base64.RawURLEncoding.DecodeString(name)
-	signature, errSignature := base64.RawURLEncoding.DecodeString(token[cut+1:])
+	signature, errSignature := base64.RawURLEncoding.DecodeString(last)
 	a := g.Snapshot().users[string(user)]
 	if err != nil || errName != nil || errSignature != nil || a == nil || !now.Before(time.Unix(unix, 0)) {
-		return Principal{}, ErrSessionEnded
+		return localSession{}, ErrSessionEnded
 	}
 	secret, err := (&Nodes{cluster: g.cluster}).drawn(ctx)
 	if err != nil && core.KindOf(err) != core.NotExist {
-		return Principal{}, err
+		return localSession{}, err
 	}
-	if err != nil || !hmac.Equal(signSession(secret, token[:cut], a), signature) {
-		return Principal{}, ErrSessionEnded
+	if err != nil || !hmac.Equal(signSession(secret, signed, a), signature) {
+		return localSession{}, ErrSessionEnded
 	}
-	if err := g.Snapshot().checkSession(string(user), Internal, "", time.Unix(unix, 0).Add(-SessionMax)); err != nil {
-		return Principal{}, err
-	}
-	p := Principal{User: string(user), Addr: Addr(i)}
-	return p, g.admitLocalPassword(g.Snapshot(), p)
+	return localSession{string(user), id, time.Unix(unix, 0)}, nil
 }
 
 func encodePart(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }

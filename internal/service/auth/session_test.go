@@ -29,7 +29,8 @@ func TestAlteredSessionIsRefused(t *testing.T) {
 		f.meta.Store(authtest.Must(auth.PutHashed(auth.Account{Name: "bob", Hash: f.Snapshot().Accounts()[0].Hash}))) // the same as ann's
 		session, external := f.newSession(localLogin("ann")), f.newSession(directoryLogin("carl"))
 		parts := strings.Split(session, ".")
-		for _, altered := range []string{"none", "1" + session, parts[0] + ".Ym9i." + parts[2], parts[0] + ".ZXZl." + parts[2],
+		for _, altered := range []string{"none", "1" + session, strings.Replace(session, "."+parts[1]+".", ".Ym9i.", 1),
+			strings.Replace(session, "."+parts[1]+".", ".ZXZl.", 1), strings.Replace(session, "."+parts[2], "", 1),
 			parts[0] + "." + parts[1] + ".", session + "!", "x" + session, external + "AAAA", external[:len(external)-4], "0."} {
 			authtest.Error(t, altered, authtest.ErrorOf(auth.Caller(f.request("GET", "Cookie", auth.SessionCookie+"="+altered), f.Gate, f.meta)), sessionEnded)
 		}

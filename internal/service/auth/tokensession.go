@@ -16,7 +16,8 @@ import (
 // TokenSession is a console session that began with single sign-on. Nodes do not store it: the browser has it in
 // encrypted cookies. It grants what its token grants, and has nothing to do with a local user of the same name.
 type TokenSession struct {
-	Token        json.RawMessage `json:"token"` // a verified token, from [oauth.Token.Encode]
+	ID           string          `json:"id,omitempty"` // from [Gate.NewSessionID]; renewals keep it
+	Token        json.RawMessage `json:"token"`        // a verified token, from [oauth.Token.Encode]
 	RefreshToken string          `json:"refresh_token,omitempty"`
 	IDToken      string          `json:"id_token,omitempty"` // only a hint for the provider's logout
 	ConsoleURL   string          `json:"console_url"`
@@ -105,7 +106,7 @@ func (g *Gate) SessionOf(r *http.Request) (*TokenSession, *oauth.Token, error) {
 		return nil, nil, err
 	}
 	t, err := oauth.DecodeToken(s.Token)
-	if err != nil || !g.Now().Before(s.Ends) {
+	if err != nil || !g.Now().Before(s.Ends) || g.hasEnded(s.ID) {
 		return nil, nil, ErrSessionEnded
 	}
 	if err := g.Snapshot().checkSession(t.Name, TokenBackend, "", s.Ends.Add(-SessionMax)); err != nil {
