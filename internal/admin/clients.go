@@ -63,6 +63,8 @@ func (a *Admin) planDisconnect(r *httpjson.Request, q disconnectQuery, _ httpjso
 		return nil, err
 	}
 	op, reason := new(operation.Op[httpjson.None]), cmp.Or(q.Reason, endedBy)
+	counting, cancel := context.WithTimeout(r.Context(), await.Timeout/5) // an unavailable queue must not prevent the change
+	defer cancel()
 	var changes []operation.Change
 	for i := range all.Items {
 		one := &all.Items[i]
@@ -70,12 +72,13 @@ func (a *Admin) planDisconnect(r *httpjson.Request, q disconnectQuery, _ httpjso
 			Text: fmt.Sprintf("Close the %s connection from %s on node %d", one.FullProtocol(), one.Address, one.Node)}
 		switch permitted := v.Administers() || v.Owns(one); {
 		case q.User != "" && one.HasUser(q.User) && permitted:
-			changes = append(changes, change)
+			changes = append(append(changes, change), a.deletedWith(counting, one)...)
 		case one.ID != q.ID || one.Node != q.Node || !v.SeesClient(one):
 		case !permitted:
 			return nil, fmt.Errorf("close another user's connection: %w", v.MissingTag(auth.AdministratorTag))
 		default:
-			op.Add(func(ctx context.Context) error { return a.end(ctx, c, one, reason) }, change)
+			op.Add(func(ctx context.Context) error { return a.end(ctx, c, one, reason) },
+				append([]operation.Change{change}, a.deletedWith(counting, one)...)...)
 			return op, nil
 		}
 	}
@@ -84,6 +87,14 @@ func (a *Admin) planDisconnect(r *httpjson.Request, q disconnectQuery, _ httpjso
 	}
 	op.Add(func(ctx context.Context) error { return a.DisconnectUser(ctx, v.Principal, q.User, reason) }, changes...)
 	return op, nil
+}
+
+// deletedWith returns the deletions that follow from closing a connection.
+func (a *Admin) deletedWith(ctx context.Context, c *monitor.Client) []operation.Change {
+	if a.queues == nil || !c.Protocol.HasVHosts() {
+		return nil
+	}
+	return a.queues.DeletedWith(ctx, c)
 }
 
 // DisconnectUser closes the connections of the users that a name selects. A caller who is not an administrator closes

@@ -11,6 +11,7 @@ import (
 	"trine/internal/admin/health"
 	"trine/internal/core"
 	"trine/internal/front"
+	"trine/internal/front/interop/sharing"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 	"trine/internal/service/operation"
@@ -42,11 +43,14 @@ type Leaving struct {
 	Bytes  int64       `json:"bytes"`  // on its disk, if it is there; else 0
 	Stuck  []Stuck     `json:"stuck"`  // streams that cannot leave, core.StuckMost at most
 	Empty  bool        `json:"empty"`  // it may be stopped and removed: nobody needs it
+
+	SafeToStop bool `json:"safe_to_stop" doc:"the node is being drained, leads nothing, and everything stays available without it"`
 }
 
 // Stuck is a stream whose copy cannot leave a node.
 type Stuck struct {
 	Stream string `json:"stream"`
+	Label  string `json:"label,omitempty"` // what clients call it
 	Why    string `json:"why"`
 }
 
@@ -134,7 +138,11 @@ func (s *side) leaving(ctx context.Context, id core.NodeID, here bool) (*Leaving
 	out := &Leaving{Node: id, State: health.NodeState(&n), Copies: l.Copies, Leads: l.Leads, Moving: l.Moving, Held: l.Held,
 		Votes: l.Counts, Bytes: l.Bytes, Stuck: []Stuck{}}
 	for _, k := range l.Stuck {
-		out.Stuck = append(out.Stuck, Stuck(k))
+		stuck := Stuck{Stream: k.Stream, Why: k.Why}
+		if st := s.Streams().Lookup(k.Stream); st != nil {
+			stuck.Label = health.Label(st)
+		}
+		out.Stuck = append(out.Stuck, stuck)
 	}
 	all := true
 	if !here {
@@ -144,7 +152,14 @@ func (s *side) leaving(ctx context.Context, id core.NodeID, here bool) (*Leaving
 	if l.Votes {
 		out.Votes++
 	}
+	out.SafeToStop = out.Empty || !here && n.Draining && out.Leads == 0 && out.Moving == 0 && s.servesWithout(ctx, id)
 	return out, nil
+}
+
+// servesWithout reports whether the failure of a node is known to stop neither the metadata nor a queue or topic.
+func (s *side) servesWithout(ctx context.Context, id core.NodeID) bool {
+	risk, err := s.health.Risk(ctx, fmt.Sprint(id), nil, 0, func(sharing.Protocol, string, string) bool { return true })
+	return err == nil && risk.StopsCount == 0 && risk.UnknownCount == 0 && !risk.MetadataStops
 }
 
 // askLeaving asks every living node which groups there still count a node; false: one does not say.

@@ -23,6 +23,7 @@ import (
 func (a *Admin) routeMessages() {
 	a.Route(
 		httpjson.Read(spec("GET messages", httpjson.AnyTag, "Browse messages without consuming them"), a.browse),
+		httpjson.Stream[httpjson.None, httpjson.Binary](spec("GET messages/body", httpjson.AnyTag, "Download the whole body of a message"), a.messageBody),
 		httpjson.Call(spec("POST messages", httpjson.AnyTag, "Publish a message to a queue or topic"), a.publish),
 		httpjson.Change(spec("POST purge", httpjson.AnyTag,
 			"Delete a queue's ready messages and waiting dead letters, or all messages of a topic"), a.purge),
@@ -48,6 +49,28 @@ func (a *Admin) browse(r *httpjson.Request, q browseQuery) (*messages.Browsed, e
 	}
 	want := messages.Want{Partition: *cmp.Or(q.Partition, new(-1)), From: q.From, Max: cmp.Or(q.Max, 50), Settled: q.Settled}
 	return c.survey.Messages.Browse(r.Context(), c.survey.Target(o), want)
+}
+
+type bodyQuery struct {
+	monitor.Ref
+	Partition int         `query:"partition" minimum:"0" doc:"the partition (default 0)"`
+	Offset    core.Offset `query:"offset" minimum:"0" required:"true"`
+}
+
+func (a *Admin) messageBody(w http.ResponseWriter, r *httpjson.Request, q bodyQuery) error {
+	c, v := a.viewer(r)
+	o, err := c.find(r.Context(), v, q.Ref)
+	if err == nil {
+		err = v.Check(auth.Read, o)
+	}
+	if err != nil {
+		return err
+	}
+	// A browser must not run a publisher's bytes as a page of the console.
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("X-Content-Type-Options", "nosniff")
+	w.Header().Set("Cache-Control", "no-store")
+	return c.survey.Messages.WriteBody(r.Context(), w, c.survey.Target(o), q.Partition, q.Offset)
 }
 
 // Named is the queue or topic that a request is about.

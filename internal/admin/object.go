@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -43,6 +44,7 @@ func (a *Admin) object(r *httpjson.Request, ref monitor.Ref) (*monitor.Detail, e
 		return nil, err
 	}
 	d := c.survey.Describe(r.Context(), o, a.queues)
+	d.Reading = slices.DeleteFunc(d.Reading, func(g monitor.Reader) bool { return !v.SeesGroup(g.Name) })
 	c.copies(r.Context(), d, c.survey.Parts(o))
 	for _, view := range c.shared.All() {
 		if view.Owner == o.Protocol && view.Of == o.Name {

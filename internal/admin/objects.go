@@ -2,6 +2,7 @@ package admin
 
 import (
 	"net/http"
+	"slices"
 
 	"trine/internal/front"
 	"trine/internal/service/httpjson"
@@ -31,6 +32,13 @@ func (a *Admin) objects(r *httpjson.Request, q monitor.ObjectFilter) (*monitor.P
 	all, err := c.survey.Objects(r.Context())
 	if err != nil {
 		return nil, err
+	}
+	if q.Shared {
+		shared, err := c.survey.SharedObjects(r.Context())
+		if err != nil {
+			return nil, err
+		}
+		all = slices.Concat(all, shared)
 	}
 	return monitor.Find(all, v, q)
 }

@@ -38,6 +38,9 @@ type Overview struct {
 	Outages []monitor.Look                 `json:"outages,omitempty"`     // the first queues and topics that are down
 	Refused *int                           `json:"refused_10m,omitempty"` // clients, within ten minutes
 
+	Addresses map[string]string `json:"addresses,omitempty"` // that the asked node advertises
+	Next      []string          `json:"next,omitempty"`      // as in health.Report
+
 	Causes     []health.Cause   `json:"causes,omitempty"`
 	Repairs    []health.Repair  `json:"repairs,omitempty"`
 	Zones      []string         `json:"zones,omitempty"` // if there are several
@@ -117,9 +120,9 @@ func (a *Admin) overview(r *httpjson.Request, _ httpjson.None) (*Overview, error
 		return o, nil
 	}
 	o.Reasons, o.Causes, o.Warnings, o.Repairs = h.Reasons, h.Causes, h.Warnings, h.Repairs
-	o.Waiting, o.WaitingCount, o.RecentLoss = h.Waiting, h.WaitingCount, h.RecentLoss
+	o.Waiting, o.WaitingCount, o.RecentLoss, o.Next = h.Waiting, h.WaitingCount, h.RecentLoss, h.Next
 	for _, cause := range slices.Backward(h.Causes) {
-		if remedy, name := cause.Remedy(), fmt.Sprint(cause.Node); remedy != "" &&
+		if remedy, name := cause.Remedy(), fmt.Sprint(cause.Node); slices.Contains(h.Next, remedy) &&
 			!slices.ContainsFunc(o.Look, func(l monitor.Look) bool { return l.Kind == "node" && l.Name == name }) {
 			o.Look = slices.Insert(o.Look, 0, monitor.Look{Kind: "node", Name: name, Why: remedy})
 		}
@@ -201,7 +204,7 @@ func (o *Overview) nodes(all []core.NodeInfo) {
 		s := NodeState{n.Node, health.NodeState(n), n.Since}
 		o.Nodes = append(o.Nodes, s)
 		if n.Self {
-			o.Release = n.Release
+			o.Release, o.Addresses = n.Release, n.Addresses
 		}
 		why := ""
 		switch {

@@ -51,9 +51,10 @@ func (a *Admin) requeue(r *httpjson.Request, _ httpjson.None, q QueueRef) (*oper
 type MoveMessages struct {
 	VHost string    `json:"vhost,omitempty" doc:"the virtual host of both queues (default /)"`
 	From  QueueName `json:"from" required:"true" text:"ok" doc:"the source's name, or an object with protocol, vhost and name"`
-	To    QueueName `json:"to" required:"true" text:"ok" doc:"the destination, in the same form"`
+	To    QueueName `json:"to" text:"ok" doc:"the destination, in the same form"`
 
 	TimeLimit int64 `json:"time_limit_ms,omitempty" minimum:"100" maximum:"7000" doc:"how long this request moves messages (default 7,000)"`
+	ToOrigin  bool  `json:"to_origin,omitempty" doc:"instead of to, return each dead letter to the queue in which it was first dead-lettered"`
 }
 
 // QueueName is a QueueRef that can also be a string in JSON.
@@ -75,8 +76,14 @@ const moveTime = 7 * time.Second
 
 func (a *Admin) moveMessages(r *httpjson.Request, _ httpjson.None, m MoveMessages) (*operation.Op[monitor.MovedMessages], error) {
 	c, v := a.viewer(r)
-	var ends [2]*monitor.Object
+	if m.ToOrigin == (m.To.Name != "") {
+		return nil, core.Fail("move messages", core.Invalid, "specify either to or to_origin")
+	}
+	ends := [2]*monitor.Object{1: {}} // a destination without a name stands for the original queues
 	for i, q := range []QueueName{m.From, m.To} {
+		if i == 1 && m.ToOrigin {
+			break
+		}
 		q.VHost = cmp.Or(q.VHost, m.VHost)
 		var err error
 		if ends[i], err = c.find(r.Context(), v, q.ref()); err != nil {
@@ -87,7 +94,7 @@ func (a *Admin) moveMessages(r *httpjson.Request, _ httpjson.None, m MoveMessage
 	switch {
 	case from.Kind != "queue":
 		why = "the source must be a queue, not a " + from.Kind
-	case !to.Protocol.HasVHosts() || to.VHost != from.VHost:
+	case !m.ToOrigin && (!to.Protocol.HasVHosts() || to.VHost != from.VHost):
 		why = "the destination must be a queue in the same virtual host"
 	case from.Name == to.Name:
 		why = "the source and the destination are the same queue"

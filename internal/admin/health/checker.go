@@ -178,6 +178,9 @@ func (c *Checker) StartSummary() func(ctx context.Context, hasQuorum bool) *Repo
 		}
 		said, _ := progress.Result(ctx) // nil if it is late: the risks are then unknown
 		h, _ := c.assess(said, 1, 0)
+		if !hasQuorum && !h.Old && said != nil && !hasMetadataLeader(c.heard(said), said) {
+			h.noMetadataLeader()
+		}
 		c.addTier(ctx, h, said, &tierFacts{streams: c.core.Streams().List("")}, 1)
 		h.addLinks(c.storedLinks())
 		c.addParts(h, nil)

@@ -32,6 +32,9 @@ type Node struct {
 	Causes    []Cause           `json:"causes,omitempty"`
 	NodeDetails
 
+	// Draining is set from the start of a drain until it is canceled, also while the node is down.
+	Draining bool `json:"draining,omitempty"`
+
 	// MemoryShort is set while the node is low on memory for backlogs and producers.
 	MemoryShort bool `json:"memory_short,omitempty"`
 
@@ -60,7 +63,7 @@ func describeNodes(ns []core.NodeInfo, now time.Time) []Node {
 	for i := range ns {
 		n := &ns[i]
 		all = append(all, Node{Node: n.Node, Disk: hex(n.Disk), Run: hex(n.Incarnation), Alive: n.Reachable(),
-			State: NodeState(n), Since: n.Since, DiskShort: n.Cramped, Release: n.Release,
+			State: NodeState(n), Since: n.Since, DiskShort: n.Cramped, Release: n.Release, Draining: n.Draining,
 			MemoryShort: n.Reachable() && len(n.Health.LargeStates) > 0,
 			Self:        n.Self, Voter: n.Voter, Witness: n.Witness, Leads: n.Leads, Rack: n.Rack, Addresses: n.Addresses,
 			Health: selfReport(&n.Health), Causes: causesAt(causes, n.Node), NotResponding: notResponding(n, now)})

@@ -95,7 +95,7 @@ var routes = []route{
 	{"DELETE" + trine + "mqtt/retained/message", "retained-message.delete", "?vhost ?topic=name"},
 	{"POST" + trine + "purge", "queue.purge", "protocol vhost name"},
 	{"POST" + trine + "requeue", "queue.requeue", "vhost name"},
-	{"POST" + trine + "move-messages", "queue.move-messages", "vhost from.name=name to.name=to"},
+	{"POST" + trine + "move-messages", "queue.move-messages", "vhost from.name=name to.name=to to_origin"},
 	{"DELETE" + trine + "group", "group.delete", "?protocol ?name"},
 	{"POST" + trine + "group/offsets", "group.reset-offsets", "protocol name topic to time offset partitions dry_run"},
 	{"DELETE" + trine + "transaction", "transaction.abort", "?protocol ?id=name"},

@@ -294,8 +294,8 @@ func shown(r *core.Record, gathered bool) Message {
 	body := p.Value
 	if m.Cut = len(body) > bodyShownMax; m.Cut {
 		body = body[:bodyShownMax]
-		for i := 0; i < utf8.UTFMax && !utf8.Valid(body[len(body)-min(len(body), utf8.UTFMax):]); i++ {
-			body = body[:len(body)-1] // a sign that was cut through
+		for i := 1; i < utf8.UTFMax && !utf8.RuneStart(p.Value[len(body)]); i++ {
+			body = body[:len(body)-1] // a character that was cut through
 		}
 	}
 	switch {

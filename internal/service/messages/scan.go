@@ -1,6 +1,7 @@
 package messages
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"time"
@@ -34,8 +35,9 @@ type window struct {
 	next, end     core.Offset
 	bytesMax      int // the pass stops after the batch that reaches this
 	size          func(*Message) int
-	matchBytesMax int  // limits the sum of the matches' sizes
-	keepLast      bool // when there are too many matches, drop the earliest instead of stopping
+	matchBytesMax int     // limits the sum of the matches' sizes
+	keepLast      bool    // when there are too many matches, drop the earliest instead of stopping
+	body          *[]byte // if set, receives the whole body of each match
 
 	stopped     bool
 	dropped     bool
@@ -189,7 +191,7 @@ func (s *scanner) scanBatch(w *window, h *record.Header, batch []byte) (complete
 		}
 		*w.last = r.Stamp
 		plain, properties := *r, 0
-		if gathered && decode {
+		if gathered && (decode || w.body != nil) {
 			plain, properties = convert.Shown(r)
 		}
 		w.bytes += recordOverhead + len(plain.Key) + len(plain.Value)
@@ -203,6 +205,9 @@ func (s *scanner) scanBatch(w *window, h *record.Header, batch []byte) (complete
 			m := shown(r, gathered)
 			m.Partition, m.Offset, m.State = w.number, offset, state
 			w.add(m, s.Max)
+			if w.body != nil {
+				*w.body = bytes.Clone(plain.Value)
+			}
 		}
 		return true
 	})

@@ -86,8 +86,8 @@ func TestChartShowsRecordedRatesBacklogAndLag(t *testing.T) {
 	}
 }
 
-func TestReadyIsAnAliasOfWaiting(t *testing.T) {
-	if o := (&Object{Waiting: new(int64(5))}); !filter("ready>4")(o) || filter("ready>5")(o) {
-		t.Error("ready does not compare the ready messages")
+func TestReadyIsAnAliasOfBacklog(t *testing.T) {
+	if o := (&Object{Backlog: new(int64(5))}); !filter("ready>4")(o) || filter("ready>5")(o) {
+		t.Error("ready does not compare the backlog")
 	}
 }

@@ -128,14 +128,15 @@ var clientNumbers = map[string]func(*Client) (float64, bool){
 
 // ClientFilter selects and sorts connections.
 type ClientFilter struct {
-	Protocol string      `query:"protocol" doc:"amqp, kafka, rocketmq, mqtt or stomp, optionally with a variant as in amqp/1.0"`
-	User     string      `query:"user"`
-	Group    string      `query:"group"`
-	Node     core.NodeID `query:"node" minimum:"1"`
-	Name     string      `query:"name" empty:"ok" doc:"a part of the client's name, address or user"`
-	Merge    bool        `query:"merge" doc:"list the connections of one Kafka or RocketMQ client as one item"`
-	Fresh    bool        `query:"fresh" doc:"bypass a cache, whose list can be 5 seconds old"`
-	Sort     string      `query:"sort" doc:"a field, with the prefix - for descending order"`
+	Protocol   string      `query:"protocol" doc:"amqp, kafka, rocketmq, mqtt or stomp, optionally with a variant as in amqp/1.0"`
+	User       string      `query:"user"`
+	Group      string      `query:"group"`
+	Node       core.NodeID `query:"node" minimum:"1"`
+	Name       string      `query:"name" empty:"ok" doc:"a part of the client's name, address or user"`
+	Connection string      `query:"connection" doc:"NODE/ID of a connection; with merge, it selects the client that has it"`
+	Merge      bool        `query:"merge" doc:"list the connections of one Kafka or RocketMQ client as one item"`
+	Fresh      bool        `query:"fresh" doc:"bypass a cache, whose list can be 5 seconds old"`
+	Sort       string      `query:"sort" doc:"a field, with the prefix - for descending order"`
 	Paging
 }
 
@@ -165,10 +166,19 @@ func FindClients(all []Client, v *Viewer, q ClientFilter) (*Page[*Client], error
 	if q.Merge {
 		found, total = MergeConnections(found), len(MergeConnections(visible))
 	}
+	if q.Connection != "" {
+		found = slices.DeleteFunc(found, func(c *Client) bool { return !c.hasConnection(q.Connection) })
+	}
 	if err := sortBy(found, cmp.Or(q.Sort, "name"), clientTexts, clientNumbers); err != nil {
 		return nil, err
 	}
 	return Cut(q.Paging, found, total), nil
+}
+
+// hasConnection reports whether a connection, written as NODE/ID, belongs to the client.
+func (c *Client) hasConnection(name string) bool {
+	is := func(x Connection) bool { return strconv.Itoa(int(x.Node))+"/"+x.ID == name }
+	return is(Connection{Node: c.Node, ID: c.ID}) || slices.ContainsFunc(c.Connections, is)
 }
 
 // assign fills in who reads a group's partitions where only the connections tell.

@@ -197,6 +197,7 @@ func (s *Survey) evidence(ctx context.Context, o *Object, queues Queues) *eviden
 	if e.known = err == nil; e.known {
 		n := len(i.Consumers)
 		o.Waiting, o.Unacked, o.Bytes, o.Consumers = &i.Ready, &i.Lent, &i.Bytes, &n
+		o.Backlog = o.Waiting
 		o.Delayed, o.DeadLetters, e.consumers = i.Delayed, i.Forwarding, i.Consumers
 	}
 	if queues != nil && o.Protocol.HasVHosts() && e.settled >= few {

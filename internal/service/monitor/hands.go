@@ -31,7 +31,10 @@ type Queues interface {
 	PlanPurge(ctx context.Context, by User, vhost, queue string) (*operation.Op[Purged], error)
 	// PlanRequeue plans to make a batch of the messages ready that the default delivery limit has set aside.
 	PlanRequeue(ctx context.Context, by User, vhost, queue string) (*operation.Op[Requeued], error)
-	// PlanMove plans to move the ready messages to another queue of the virtual host, for at most the given time.
+	// DeletedWith returns the deletions of those queues that end with the connection of their consumer.
+	DeletedWith(ctx context.Context, c *Client) []operation.Change
+	// PlanMove plans to move the ready messages to another queue of the virtual host, for at most the given time. If to is
+	// empty, it returns each dead letter to its original queue.
 	PlanMove(ctx context.Context, by User, vhost, from, to string, limit time.Duration) (*operation.Op[MovedMessages], error)
 }
 
@@ -44,6 +47,14 @@ type Requeued struct {
 type MovedMessages struct {
 	Moved int64 `json:"moved" doc:"the number of moved messages"`
 	Left  int64 `json:"left" doc:"the ready messages that remain in the source; repeat the request until it is 0"`
+
+	Skipped []SkippedMessages `json:"skipped,omitempty" doc:"with to_origin, the messages that cannot be returned; left does not count them"`
+}
+
+// SkippedMessages are messages that stay in a queue because they cannot be returned to their original queue.
+type SkippedMessages struct {
+	Count  int64  `json:"count"`
+	Reason string `json:"reason"`
 }
 
 // User is the caller on whose behalf an operation runs, and the caller's connection.

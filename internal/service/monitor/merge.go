@@ -3,6 +3,7 @@ package monitor
 import (
 	"cmp"
 	"net"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
@@ -42,7 +43,7 @@ func MergeConnections(connections []*Client) []*Client {
 		}
 		if first := clients[i]; first.Connections == nil {
 			merged := *first
-			merged.Address, merged.Reads = host, nil
+			merged.Address, merged.Reads = host, slices.Clone(first.Reads)
 			merged.Connections = []Connection{{first.Node, first.ID, first.Address}}
 			clients[i] = &merged
 		}
@@ -54,6 +55,7 @@ func MergeConnections(connections []*Client) []*Client {
 func (c *Client) addConnection(other *Client) {
 	c.Connections = append(c.Connections, Connection{other.Node, other.ID, other.Address})
 	c.In, c.Out, c.Unacked = sumKnown(c.In, other.In), sumKnown(c.Out, other.Out), sumKnown(c.Unacked, other.Unacked)
+	c.Reads = append(c.Reads, other.Reads...)
 	c.Since = min(c.Since, other.Since)
 	c.Blocked = c.Blocked || other.Blocked
 	c.Software, c.Group = cmp.Or(c.Software, other.Software), cmp.Or(c.Group, other.Group)

@@ -13,7 +13,6 @@ import (
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front/interop/sharing"
-	"trine/internal/front/reconcile"
 	"trine/internal/service/bulk"
 	"trine/internal/util/background"
 	"trine/internal/util/uptime"
@@ -31,9 +30,9 @@ type objects struct {
 	list    []*Object
 	changes uint64 // of streams
 	of      *figures
-	readers map[topic]int // groups; nil: they are not known
-	seen    string        // the nodes
-	at      time.Time     // when the replicas' progress was asked for
+	readers map[objectKey]readership // nil: they are not known
+	seen    string                   // the nodes
+	at      time.Time                // when the replicas' progress was asked for
 }
 
 // promisesKeptFor is how long the promises in the list may ignore the progress of replicas.
@@ -51,7 +50,7 @@ func (s *Survey) Objects(ctx context.Context) ([]*Object, error) {
 	s.mu.Lock()
 	o := &s.objects
 	s.follow()
-	old, readers, current := o.of != of, o.readers, o.list
+	old, readers, current, known := o.of != of, o.readers, o.list, o.shapes
 	now := uptime.Now()
 	stale := old || o.seen != seen || now.Sub(o.at) > promisesKeptFor
 	s.mu.Unlock()
@@ -59,7 +58,7 @@ func (s *Survey) Objects(ctx context.Context) ([]*Object, error) {
 		return current, nil
 	}
 	if old {
-		readers = s.readers(ctx)
+		readers = s.readers(ctx, known)
 	}
 	leader := s.Leaders(ctx)
 	s.mu.Lock()
@@ -186,33 +185,13 @@ func cutNumber(name string) (before string, number int) {
 // counted is an object with its numbers, to which its pointers point.
 type counted struct {
 	Object
-	waiting, unacked, stored, bytes int64
-	in, out, change                 float64
-	consumers, groups               int
-}
-
-type topic struct {
-	protocol sharing.Protocol
-	name     string
-}
-
-// readers counts the groups of each topic; nil: they are not known.
-func (s *Survey) readers(ctx context.Context) map[topic]int {
-	groups, err := s.Groups(ctx)
-	if err != nil || len(s.sources) == 0 {
-		return nil
-	}
-	all := map[topic]int{}
-	for i := range groups.Items {
-		for _, name := range groups.Items[i].Topics {
-			all[topic{groups.Items[i].Protocol, name}]++
-		}
-	}
-	return all
+	waiting, unacked, stored, bytes, backlog int64
+	in, out, change                          float64
+	consumers, groups                        int
 }
 
 // list gives the objects with what their leaders say and what they promise.
-func list(shapes []shape, of *figures, readers map[topic]int, nodes []core.NodeInfo,
+func list(shapes []shape, of *figures, readers map[objectKey]readership, nodes []core.NodeInfo,
 	leader func(*core.Stream) *core.Survey) []*Object {
 	seen, distant := forecast.NewPromiseCache(forecast.NewSurveyedOutlook(nodes, leader)), NewDistant(nodes, nil)
 	all, found := make([]counted, len(shapes)), make([]*Object, len(shapes))
@@ -238,14 +217,13 @@ func list(shapes []shape, of *figures, readers map[topic]int, nodes []core.NodeI
 		o.Promise.finish(len(from.streams))
 		o.Partial = skipped > 0
 		o.in, o.out, o.change = round(o.in), round(o.out), round(o.change)
-		if readers != nil && from.Kind == "topic" {
-			o.groups = readers[topic{from.Protocol, from.Name}]
-			o.Groups = &o.groups
-		}
 		if !whole || skipped == len(from.streams) { // a sum without an available partition would be wrong
 			known := from.Object
-			known.Promise, known.Groups = o.Promise, o.Groups
+			known.Promise = o.Promise
 			o.Object = known
+		}
+		if o.Backlog = o.Waiting; readers != nil && o.Kind != "queue" {
+			o.setReaders(readers[o.key()])
 		}
 	}
 	return found
@@ -290,8 +268,8 @@ func typeOf(kind string, s *core.Stream) string {
 		return "stream queue"
 	case kind != "queue":
 		return kind
-	case mode == "majority" && s.Queue != nil && !s.Queue.TrackReturns && s.Queue.DeliveryLimit < 0 && reconcile.HasConfiguredPolicy(s):
-		return "classic queue" // replicated by default; one that an operator has converted counts as a quorum queue
+	case mode == "majority" && s.Queue != nil && !s.Queue.TrackReturns && s.Queue.DeliveryLimit < 0:
+		return "classic queue" // its replication does not give it the features of a quorum queue
 	case mode == "majority":
 		return "quorum queue"
 	case mode != "single":

@@ -19,6 +19,8 @@ type Page[T any] struct {
 	Filtered int `json:"filtered_count"` // of them that fit the request
 
 	Missing []core.NodeID `json:"missing,omitempty"` // nodes that did not answer: the list may be incomplete
+
+	FilterError string `json:"filter_error,omitempty" doc:"why a word of the filter is no valid comparison, if nothing matches"`
 }
 
 // Paging selects a page of a list. The zero value selects the first 100 items.

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"regexp"
@@ -10,12 +11,14 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/interop"
 )
 
 // fieldsOf are the numbers by which objects are sorted and filtered; false: it is not known.
 var fieldsOf = map[string]func(*Object) (float64, bool){
 	"waiting":    func(o *Object) (float64, bool) { return number(o.Waiting) },
-	"ready":      func(o *Object) (float64, bool) { return number(o.Waiting) }, // alias
+	"backlog":    func(o *Object) (float64, bool) { return number(o.Backlog) },
+	"ready":      func(o *Object) (float64, bool) { return number(o.Backlog) }, // alias
 	"unacked":    func(o *Object) (float64, bool) { return number(o.Unacked) },
 	"stored":     func(o *Object) (float64, bool) { return number(o.Stored) },
 	"bytes":      func(o *Object) (float64, bool) { return number(o.Bytes) },
@@ -52,15 +55,16 @@ type ObjectFilter struct {
 	VHost    string `query:"vhost"`
 	Kind     string `query:"kind" enum:"queue,stream,topic"`
 	State    string `query:"state" enum:"ok,single,at_risk,unknown,down"`
-	Name     string `query:"name" empty:"ok" doc:"words that the name contains, and comparisons such as ready>1000, consumers:0 or state:down"`
+	Name     string `query:"name" empty:"ok" doc:"words that the name contains, and comparisons such as backlog>1000, consumers:0 or state:down"`
 	Internal bool   `query:"internal" doc:"include internal topics"`
+	Shared   bool   `query:"shared" doc:"also list shared topics under their names in the other protocols"`
 	Sort     string `query:"sort" doc:"a field, with the prefix - for descending order"`
 	Paging
 }
 
 // Find returns a page of the matching objects that the viewer may see.
 func Find(all []*Object, v *Viewer, q ObjectFilter) (*Page[*Object], error) {
-	fits := filters(q)
+	fits, problem := filters(q)
 	var found []*Object
 	total := 0
 	for _, o := range all {
@@ -75,20 +79,66 @@ func Find(all []*Object, v *Viewer, q ObjectFilter) (*Page[*Object], error) {
 	if err := sortBy(found, q.Sort, textsOf, fieldsOf); err != nil {
 		return nil, err
 	}
-	return Cut(q.Paging, found, total), nil
+	page := Cut(q.Paging, found, total)
+	if len(found) == 0 { // otherwise, the word is a part of a name
+		page.FilterError = problem
+	}
+	return page, nil
 }
 
-// filters gives what an object has to fit.
-func filters(q ObjectFilter) (all []func(*Object) bool) {
+// filters gives what an object has to fit. problem describes the first word that looks like a comparison, but is none.
+func filters(q ObjectFilter) (all []func(*Object) bool, problem string) {
 	for field, want := range map[string]string{"protocol": q.Protocol, "vhost": q.VHost, "kind": q.Kind, "state": q.State} {
 		if want != "" {
 			all = append(all, func(o *Object) bool { return textsOf[field](o) == want })
 		}
 	}
 	for word := range strings.FieldsSeq(q.Name) {
-		all = append(all, filter(word))
+		all, problem = append(all, filter(word)), cmp.Or(problem, checkComparison(word))
 	}
-	return all
+	return all, problem
+}
+
+// operator splits anything that may have been meant as a comparison.
+var operator = regexp.MustCompile(`^([^:<>=!]*)([:<>=!]+)(.*)$`)
+
+// valuesOf lists the values of the fields that have only a few.
+var valuesOf = map[string][]string{"state": {ok, single, unknown, atRisk, down}, "kind": {"queue", "stream", "topic"}}
+
+// checkComparison returns why a word with an operator is not a valid comparison, or "".
+func checkComparison(word string) string {
+	m := operator.FindStringSubmatch(word)
+	if m == nil {
+		return ""
+	}
+	field, op, value := m[1], m[2], m[3]
+	_, notNumber := strconv.ParseFloat(value, 64)
+	values := valuesOf[field]
+	if field == "protocol" {
+		values = interop.Names()
+	}
+	var why string
+	switch {
+	case field == "" || value == "":
+		why = "write a comparison without spaces, as in backlog>1000"
+	case fieldsOf[field] == nil && textsOf[field] == nil:
+		why = fmt.Sprintf("unknown field %q (use %s)", field, fieldNames(textsOf, fieldsOf))
+	case textsOf[field] != nil && op != ":":
+		why = fmt.Sprintf("use %s:%s", field, value)
+	case !slices.Contains([]string{":", "<", "<=", ">", ">="}, op):
+		why = fmt.Sprintf("unknown operator %q (use :, <, <=, > or >=)", op)
+	case fieldsOf[field] != nil && notNumber != nil:
+		why = fmt.Sprintf("%q is not a number", value)
+	case values != nil && !slices.Contains(values, strings.ToLower(value)):
+		why = fmt.Sprintf("unknown %s %q (use %s)", field, value, strings.Join(values, ", "))
+	default:
+		return ""
+	}
+	return fmt.Sprintf("invalid filter \"%s\": %s", word, why)
+}
+
+func fieldNames[T, N any](texts map[string]T, numbers map[string]N) string {
+	return strings.Join(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(texts)), maps.Keys(numbers)))), ", ")
 }
 
 // comparison is a word that compares a field.
@@ -139,8 +189,7 @@ func sortBy[T any](os []*T, by string, texts map[string]func(*T) string, numbers
 	}
 	of := numbers[field]
 	if of == nil {
-		return &core.Error{Op: "sort by", Name: by, Kind: core.Invalid, Detail: "unknown sort field (use " +
-			strings.Join(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(texts)), maps.Keys(numbers)))), ", ") + ")"}
+		return &core.Error{Op: "sort by", Name: by, Kind: core.Invalid, Detail: "unknown sort field (use " + fieldNames(texts, numbers) + ")"}
 	}
 	type keyed struct {
 		o   *T

@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"context"
+	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
@@ -25,10 +26,37 @@ func (s *Survey) sharedObject(ctx context.Context, id Object) (*Object, error) {
 	if view == nil {
 		return nil, nil
 	}
-	of, _, err := s.figures.Get(ctx)
+	found, err := s.describeShared(ctx, []shape{sharedShape(id, view, streams)})
 	if err != nil {
 		return nil, err
 	}
+	return found[0], nil
+}
+
+// SharedObjects returns the shared topics and streams under their names in the other protocols.
+func (s *Survey) SharedObjects(ctx context.Context) ([]*Object, error) {
+	var shapes []shape
+	for _, view := range s.shares.All() {
+		id, names := Object{Protocol: view.With}, []string{view.Name}
+		if view.With.HasVHosts() {
+			id.VHost = "/"
+			for i := range view.Logs {
+				names = append(names, view.Queue(i))
+			}
+		}
+		for _, id.Name = range slices.Compact(names) {
+			if found, streams := s.lookupShared(&id); found != nil {
+				shapes = append(shapes, sharedShape(id, found, streams))
+			}
+		}
+	}
+	if len(shapes) == 0 {
+		return nil, nil
+	}
+	return s.describeShared(ctx, shapes)
+}
+
+func sharedShape(id Object, view *sharing.View, streams []*core.Stream) shape {
 	if id.Kind = "topic"; id.Protocol.HasVHosts() {
 		id.Kind = "stream"
 	}
@@ -37,7 +65,15 @@ func (s *Survey) sharedObject(ctx context.Context, id Object) (*Object, error) {
 	if id.Partitions = len(streams); id.Partitions == 1 {
 		id.Stream = streams[0].Name
 	}
-	return list([]shape{{id, streams}}, of, s.readers(ctx), s.core.Cluster().Nodes(), s.Leaders(ctx))[0], nil
+	return shape{id, streams}
+}
+
+func (s *Survey) describeShared(ctx context.Context, shapes []shape) ([]*Object, error) {
+	of, _, err := s.figures.Get(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return list(shapes, of, s.readers(ctx, shapes), s.core.Cluster().Nodes(), s.Leaders(ctx)), nil
 }
 
 // CheckOwned returns an error if o belongs to another protocol. Only the owner may purge or change a shared topic.

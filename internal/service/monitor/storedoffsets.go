@@ -15,23 +15,32 @@ type StoredOffset struct {
 }
 
 // storedOffsets returns the stored offsets of a RabbitMQ stream, or nil if its leader does not respond.
-func (s *Survey) storedOffsets(ctx context.Context, o *Object) (all []StoredOffset) {
+func (s *Survey) storedOffsets(ctx context.Context, o *Object) []StoredOffset {
 	parts := s.Parts(o)
 	if o.Kind != "stream" || len(parts) != 1 || o.Promise.unavailable() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectMax)
 	defer cancel()
+	all, _ := s.offsetsIn(ctx, parts[0].ID)
+	return all
+}
+
+// offsetsIn returns the stored offsets of a stream, and reports whether its leader has responded.
+func (s *Survey) offsetsIn(ctx context.Context, id core.StreamID) (all []StoredOffset, known bool) {
+	if ctx.Err() != nil {
+		return nil, false
+	}
 	t, err := front.Await(ctx, func(done func(core.Tracking, error)) {
-		s.core.Streams().Track(core.TrackRequest{Stream: parts[0].ID, All: true}, done)
+		s.core.Streams().Track(core.TrackRequest{Stream: id, All: true}, done)
 	})
 	if err != nil || len(t.Offsets) == 0 {
-		return nil
+		return nil, err == nil
 	}
-	start, startErr := s.findStart(ctx, parts[0].ID)
-	end, endErr := s.Messages.Find(ctx, core.Find{Stream: parts[0].ID, Kind: core.FindEnd})
+	start, startErr := s.findStart(ctx, id)
+	end, endErr := s.Messages.Find(ctx, core.Find{Stream: id, Kind: core.FindEnd})
 	if startErr != nil || endErr != nil {
-		return nil
+		return nil, false
 	}
 	for _, stored := range t.Offsets {
 		one := StoredOffset{Name: stored.Name, Offset: stored.Value}
@@ -40,5 +49,5 @@ func (s *Survey) storedOffsets(ctx context.Context, o *Object) (all []StoredOffs
 		}
 		all = append(all, one)
 	}
-	return all
+	return all, true
 }

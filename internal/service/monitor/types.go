@@ -37,6 +37,8 @@ type Object struct {
 
 	DeadLetters int64 `json:"dead_letters,omitempty"` // that wait for their target; not set in lists
 
+	Backlog *int64 `json:"backlog,omitempty" doc:"a queue's ready messages, or those that the slowest consumer of a topic or stream has not read"`
+
 	settled    float64 // of a queue's messages, a second
 	low, since int64   // see track
 }

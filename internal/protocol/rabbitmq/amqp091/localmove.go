@@ -33,6 +33,15 @@ const (
 // with no others after until. A message that the other queue refuses or cannot hold stays, and causes an error.
 // A message keeps its CC header or x-cc annotation, but is not copied to the queues that they name.
 func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until time.Time) (moved int, err error) {
+	return d.inBatches(ctx, from, to, most, until, func(ms []LocalMessage, room queueRoom) (int, error) {
+		return d.moveBatch(ctx, from, to, ms, room.bytes)
+	})
+}
+
+// inBatches takes up to most messages out of a queue, and adds up the results of handle. Each batch fits into the queue
+// to, unless that is empty.
+func (d *LocalConn) inBatches(ctx context.Context, from, to string, most int, until time.Time,
+	handle func([]LocalMessage, queueRoom) (int, error)) (moved int, err error) {
 	d.wire.Lock()
 	c := d.c.(*conn)
 	c.envelopes, c.moving = true, true
@@ -56,7 +65,7 @@ func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until t
 			size += len(ms[i].Properties) + len(ms[i].Body)
 		}
 		account.Add(memory.Admin, moveCopies*size)
-		done, err := d.moveBatch(ctx, from, to, ms, room.bytes)
+		done, err := handle(ms, room)
 		account.Add(memory.Admin, -moveCopies*size)
 		if moved += done; err != nil {
 			return moved, err

@@ -82,3 +82,8 @@ func (s *Server) PlanMove(ctx context.Context, by monitor.User, vhost, from, to 
 	op, err := operations.MoveMessages(ctx, s.session(by), operations.Queue{VHost: vhost, Name: from}, to, limit)
 	return apijson.PlainOp("move messages", op, err)
 }
+
+// DeletedWith implements monitor.Queues.
+func (s *Server) DeletedWith(ctx context.Context, c *monitor.Client) []operation.Change {
+	return operations.DeletedWith(ctx, s.session(monitor.User{}), c)
+}

@@ -56,3 +56,22 @@ func WithoutUserID(payload []byte) []byte {
 	}
 	return append(encoding.EndFields(b, start), payload[offset+len(s.Properties):]...)
 }
+
+// OriginalQueue returns the queue in which a message, which may be in an envelope, was first dead-lettered. It returns
+// "" for a message that is not a dead letter.
+func OriginalQueue(p wire.Properties, body []byte) string {
+	const name = "x-first-death-queue"
+	var f wire.Fields
+	if _, err := f.Read(p); err != nil {
+		return ""
+	} else if !IsEnvelope(&f) {
+		return f.Headers.Text(name)
+	}
+	var s encoding.Sections
+	if s.Split(body) != nil {
+		return ""
+	}
+	value, _ := s.MessageAnnotations.Value().Get(name)
+	queue, _ := value.Text()
+	return string(queue)
+}

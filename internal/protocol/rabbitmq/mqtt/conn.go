@@ -385,6 +385,11 @@ func (c *conn) Describe(info *model.ConnectionInfo) {
 func (c *conn) Tell(info *socket.Client) {
 	c.Client.Tell(info)
 	info.Name = c.clientID
+	for _, d := range c.outbound.pending[c.outbound.head:] { // their queue counts them as unacknowledged too
+		if d.retained == nil {
+			info.Unacked++
+		}
+	}
 }
 
 // channelHandler is the model.ChannelHandler of a connection or, without one, of an agent.

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"trine/internal/core"
+	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/mqtt"
 	"trine/internal/protocol/rabbitmq/mqtttopic"
 	"trine/internal/service/auth"
@@ -99,6 +100,9 @@ func (s *server) listRetained(r *httpjson.Request, q retainedQuery) (*RetainedLi
 		return nil, httpjson.InvalidParameter("filter", filter, "is not a topic filter such as sensors/+/temperature or sensors/#")
 	}
 	if err := s.authorize(r, vhost, auth.Read, cmp.Or(filter, "#")); err != nil {
+		return nil, err
+	}
+	if err := front.Agreed(r.Context(), s.Core.Cluster()); err != nil { // without a majority, the request would only time out
 		return nil, err
 	}
 	messages, total, err := s.Server.Retained(r.Context(), vhost, filter, limit, previewBytes)

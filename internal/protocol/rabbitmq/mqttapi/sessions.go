@@ -34,7 +34,8 @@ type Session struct {
 	ExpiresAt     core.Stamp     `json:"expires_at,omitempty"` // if it is offline
 	WillTopic     string         `json:"will_topic,omitempty"`
 	Queue         string         `json:"queue,omitempty"`
-	Ready         *int64         `json:"ready,omitempty"` // messages in the queue; only in pages of the list
+	Ready         *int64         `json:"ready,omitempty"`   // messages in the queue; only in pages of the list
+	Unacked       *int64         `json:"unacked,omitempty"` // likewise
 	Subscriptions []Subscription `json:"subscriptions"`
 }
 
@@ -77,7 +78,9 @@ func (s *server) listSessions(r *httpjson.Request, q sessionsQuery) (*monitor.Pa
 			return nil, err
 		}
 	}
-	all, err := s.Server.Sessions(r.Context(), vhost)
+	all, err := front.WithMajority(r.Context(), s.Core.Cluster(), func(ctx context.Context) ([]mqtt.SessionInfo, error) {
+		return s.Server.Sessions(ctx, vhost)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +115,7 @@ func (s *server) addBacklogs(ctx context.Context, sessions []Session) {
 	queues, _ := survey.Objects(ctx) // the list is useful without the numbers
 	for _, q := range queues {
 		if one := byQueue[[2]string{q.VHost, q.Name}]; one != nil {
-			one.Ready = q.Waiting
+			one.Ready, one.Unacked = q.Waiting, q.Unacked
 		}
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -87,29 +89,39 @@ func Requeue(ctx context.Context, s *Session, q Queue) (*operation.Op[monitor.Re
 }
 
 // MoveMessages publishes the ready messages of a queue to another one in the same virtual host, for at most the given time.
-// It stops when the destination is full.
+// It stops when the destination is full. If to is empty, it returns each dead letter to its original queue.
 func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit time.Duration) (*operation.Op[monitor.MovedMessages], error) {
 	info, counted, err := s.inspectQueue(ctx, from, "basic.get")
 	if err != nil {
 		return nil, err
 	}
 	target := s.Front.View().Queue(from.VHost, to)
-	if target == nil {
+	if target == nil && to != "" {
 		return nil, Missing(Queue{VHost: from.VHost, Name: to})
 	}
 	_, err = s.checkMethod(ctx, from.VHost, func(rights *acl.Rights) (method, error) {
+		if target == nil {
+			return method{}, rights.May(acl.Write, auth.Exchange, "")
+		}
 		return method{}, cmp.Or(rights.MayKnow(auth.Queue, to), rights.May(acl.Write, auth.Exchange, ""))
 	})
 	if err != nil {
 		return nil, apijson.FromBroker(err)
 	}
 	c, op := run(from, "Move the ready messages of"), new(operation.Op[monitor.MovedMessages])
-	if c.Text += fmt.Sprintf(" to queue %q", to); counted {
-		c.Set("ready messages", english.Number(info.Ready), "0")
-	}
-	if there, ok := s.count(ctx, target.Stream)[target.Stream.ID]; ok && target.Stream.Queue != nil {
-		if room, _ := target.Stream.Queue.Room(&there); room < info.Ready {
-			op.Warn("queue %q has room for %s of the %s messages; the move stops when it is full", to, english.Number(room), english.Number(info.Ready))
+	if target == nil {
+		c = run(from, "Return the dead letters in")
+		if c.Text += " to their original queues"; counted {
+			c.Text += fmt.Sprintf(" (%s)", english.Count(info.Ready, "ready message"))
+		}
+	} else {
+		if c.Text += fmt.Sprintf(" to queue %q", to); counted {
+			c.Set("ready messages", english.Number(info.Ready), "0")
+		}
+		if there, ok := s.count(ctx, target.Stream)[target.Stream.ID]; ok && target.Stream.Queue != nil {
+			if room, _ := target.Stream.Queue.Room(&there); room < info.Ready {
+				op.Warn("queue %q has room for %s of the %s messages; the move stops when it is full", to, english.Number(room), english.Number(info.Ready))
+			}
 		}
 	}
 	op.Add(func(ctx context.Context) (err error) {
@@ -135,10 +147,22 @@ func (s *Session) move(ctx context.Context, from Queue, to string, until time.Ti
 		return int64(m.(*wire.QueueDeclareOk).Messages), nil
 	}
 	ready, err := count(from.Name)
-	if err == nil {
+	if err == nil && to != "" {
 		_, err = count(to)
 	}
 	if err != nil {
+		return result, err
+	}
+	if to == "" {
+		returned, err := conn.Return(ctx, from.Name, int(ready), until)
+		result.Moved, result.Left = int64(returned.Moved), ready-int64(returned.Moved)
+		if err == nil {
+			result.Left, err = count(from.Name)
+		}
+		for _, reason := range slices.Sorted(maps.Keys(returned.Skipped)) {
+			n := int64(returned.Skipped[reason])
+			result.Skipped, result.Left = append(result.Skipped, monitor.SkippedMessages{Count: n, Reason: reason}), max(0, result.Left-n)
+		}
 		return result, err
 	}
 	moved, err := conn.Move(ctx, from.Name, to, int(ready), until)
