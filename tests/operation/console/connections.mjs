@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { api, checkView, go, home, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, heading } = await open();
+const { page, confirm, heading } = await open();
 const main = page.locator('main');
 const rows = caption => main.getByRole('table', { name: caption }).locator('tbody tr');
 const client = name => rows('Connected clients').filter({ hasText: name });
@@ -15,6 +15,8 @@ async function openConnection(name) {
   await go(page, '#/connections');
   await main.getByRole('link', { name, exact: true }).press('Enter');
   await heading(name).waitFor();
+  if (name !== 'stream-publisher') await rows('Consumes').getByRole('link', { name: 'connection-events' }).waitFor();
+  await main.getByRole('link', { name: 'Protocol details' }).press('Enter');
 }
 
 await login(page);
@@ -49,6 +51,7 @@ await run(page, {
     await rows('Consumers').getByRole('link', { name: 'connection-events' }).press('Enter');
     await heading('connection-events').waitFor();
     await rows('Consumers').getByText('stream.subid-0').waitFor();
+    await until('both consumers are counted', async () => (await api('GET', 'trine/v1/objects?name=connection-events')).items[0].consumers === 2);
     await checkView(page, 'stream with consumers');
     await rows('Consumers').filter({ hasNotText: 'stream.subid' }).getByRole('link').press('Enter');
     await heading('amqp10-worker').waitFor();
@@ -83,7 +86,7 @@ await run(page, {
   async 'an AMQP 1.0 connection is closed'() {
     await go(page, '#/connections');
     await client('amqp10-worker').getByRole('button').press('Enter');
-    await dialog.getByRole('button', { name: 'Close connection' }).press('Enter');
+    await confirm('Close connection');
     await until('it is gone', async () => !(await api('GET', 'connections')).some(c => c.container_id === 'amqp10-worker'));
   },
 });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { api, checkPage, checkView, go, login, open, run, until } from './browser.mjs';
 
-const { page, dialog, heading } = await open();
+const { page, dialog, confirm, heading } = await open();
 const main = page.locator('main');
 const clientID = '<b>sensor';
 const button = (within, name) => within.getByRole('button', { name, exact: true });
@@ -16,6 +16,7 @@ await run(page, {
     await main.getByRole('link', { name: 'View its session' }).click();
     await heading('MQTT sessions').waitFor();
     await button(main, `Details of ${clientID}`).waitFor();
+    await main.getByRole('columnheader', { name: 'Unacked' }).waitFor();
     await main.getByRole('columnheader', { name: 'Ready' }).waitFor();
     await until('its backlog is known', async () => (await api('GET', 'trine/v1/mqtt/sessions')).items[0].ready === 0);
     await checkView(page, 'mqtt sessions');
@@ -23,7 +24,7 @@ await run(page, {
     await dialog.getByRole('cell', { name: 'console/commands/+' }).waitFor();
     await page.keyboard.press('Escape');
     await button(main, `Delete session ${clientID}`).click();
-    await button(dialog, 'Delete session').click();
+    await confirm('Delete session');
     await main.getByText('No results for').waitFor();
     assert.equal((await api('GET', 'trine/v1/mqtt/sessions')).total_count, 0);
   },
@@ -38,7 +39,7 @@ await run(page, {
     await dialog.getByText('<i>online</i>').waitFor();
     await page.keyboard.press('Escape');
     await button(main, 'Delete message of console/status').click();
-    await button(dialog, 'Delete message').click();
+    await confirm('Delete message');
     await main.getByText('No results for').waitFor();
     assert.deepEqual((await api('GET', 'trine/v1/mqtt/retained')).items.map(m => m.topic), ['console/binary']);
   },

@@ -87,6 +87,7 @@ const stories = {
     for (const time of ['first', 'second']) {
       await go(page, '#/queues/%2F/letters?view=messages');
       if (time === 'first') await page.getByRole('button', { name: '{"to":"Ada"' }).click(); // and it stays open
+      await page.getByRole('button', { name: 'Formatted' }).click();
       const text = await page.locator('.message pre').first().textContent();
       if (text !== '{\n  "to": "Ada",\n  "big": 12345678901234567890\n}') throw new Error(`the ${time} time it is ${text}`);
       await go(page, '#/queues/%2F/letters');
@@ -139,7 +140,7 @@ const stories = {
     await dialog.waitFor({ state: 'hidden' });
   },
 
-  async 'a classic queue becomes a quorum queue while clients use it'() {
+  async 'a classic queue is replicated by a majority while clients use it'() {
     await go(page, '#/queues/%2F/live');
     await page.locator('main').getByText('More').click();
     await page.getByRole('button', { name: 'Change replication…' }).click();
@@ -149,7 +150,8 @@ const stories = {
     await dialog.getByRole('button', { name: 'Change replication' }).click();
     await dialog.waitFor({ state: 'hidden' });
     await until('a quorum queue', async () => (await api('GET', 'queues/%2F/live')).type === 'quorum');
-    await page.locator('.head .label', { hasText: 'quorum queue' }).waitFor();
+    await page.locator('.head').getByText('tolerates 1 failure').waitFor();
+    await page.locator('.head .label', { hasText: 'classic queue' }).waitFor(); // only its replication has changed
     await page.locator('main').getByText('More').click();
     await page.getByRole('button', { name: 'Change replication…' }).click();
     await dialog.getByLabel('Mode').selectOption({ label: 'Not replicated' });

@@ -8,7 +8,7 @@ import { logOut } from './session.js';
 import { clock } from './text.js';
 
 const screens = [['Overview', '#/', ['']], ['Queues and topics', '#/queues', ['queues', 'topics', 'exchanges', 'shared']],
-  ['Groups', '#/groups', ['groups', 'transactions']], ['Clients', '#/connections', ['connections', 'channels', 'sessions', 'retained', 'events']],
+  ['Groups', '#/groups', ['groups', 'transactions']], ['Clients', '#/connections', ['connections', 'clients', 'channels', 'sessions', 'retained', 'events']],
   ['Durability', '#/durability', ['durability'], 'monitoring'], ['Nodes', '#/nodes', ['nodes', 'brokers'], 'monitoring'],
   ['Admin', '#/vhosts', ['users', 'acls', 'vhosts', 'policies', 'shovels', 'federation', 'links', 'limits', 'definitions', 'backups', 'audit']]];
 

@@ -18,6 +18,7 @@
  *   may(tag)     whether the user's tags let it do what 'monitoring', 'policymaker' or 'administrator' may:
  *                what a user may not do is not drawn; 'transfers' is the right to see shovels and federation links
  *   me           who is logged in: { name, tags }
+ *   changes      counts the changes that dialogs have made, for a page that loads something only once
  *   act(fn, said)  runs a change, reports `said` or the error, and loads
  *
  * Tables come from table.js, questions and forms from dialog.js, figures and labels from parts.js, lines over time
@@ -31,12 +32,12 @@ import { listen } from './keys.js';
 import { login } from './login.js';
 import { ask, parse, to } from './route.js';
 import { search } from './search.js';
-import { identify } from './session.js';
+import { identify, takeLogoutError } from './session.js';
 
 /** Which file shows an address: of a list, and of one thing in it. */
 const places = {
   '': ['overview'], queues: ['objects', 'object'], topics: ['objects', 'object'], exchanges: ['exchanges', 'exchange'],
-  groups: ['groups', 'group'], connections: ['clients'], events: ['refused'], durability: ['durability'],
+  groups: ['groups', 'group'], connections: ['clients'], clients: ['clients', 'client'], events: ['refused'], durability: ['durability'],
   transactions: ['transactions'], brokers: ['brokers', 'brokers'], shared: ['sharing'], channels: ['channels', 'connection'],
   nodes: ['nodes', 'node'], users: ['users', 'user'], acls: ['acls'], vhosts: ['vhosts', 'vhost'],
   policies: ['policies', 'policy'], limits: ['limits'], definitions: ['definitions'], backups: ['backups'], audit: ['audit'],
@@ -62,7 +63,7 @@ async function show() {
   const same = before && before.route.page === route.page && before.route.args.join('/') === route.args.join('/');
   before?.gone.abort();
   const page = app.page = { route, address: location.hash, state: same ? before.state : {}, data: same ? before.data : undefined,
-    at: same ? before.at : undefined, module: same ? before.module : undefined, gone: new AbortController(), draw, may,
+    at: same ? before.at : undefined, module: same ? before.module : undefined, gone: new AbortController(), changes: 0, draw, may,
     get me() { return app.me; },
     refresh: () => load(page), ask: (query, quietly) => change(page, query, quietly), act: (fn, said) => act(page, fn, said) };
   const name = places[route.page]?.[route.args.length ? 1 : 0];
@@ -106,6 +107,7 @@ function change({ route, state }, query, quietly) {
 async function load(page) {
   if (!page.module) return; // the previous page's timer can fire while this one is being imported
   if (page !== app.page) return; // an action can finish after the user has left its page
+  if (!app.me) return;
   if (page.loading) { page.again = true; return; }
   clearTimeout(timer);
   page.loading = true;
@@ -120,14 +122,38 @@ async function load(page) {
     if (page.gone.signal.aborted) return;
     page.problem = problem;
     page.complete = true;
-    if (problem.status === 401) app.me = undefined;
+    if ([403, 404].includes(problem.status)) page.data = undefined; // it is deleted, or the user may no longer see it
+    if (problem.status === 401) {
+      app.wrong = 'Your session has ended. Log in again to continue.';
+      switchUser(undefined);
+      return;
+    }
   }
   page.loading = false;
   if (page !== app.page) return;
   draw();
   if (fresh) reveal();
-  if (app.me) loadRole();
+  if (app.me) { loadRole(); checkUser(); }
   if (page.again) { page.again = false; load(page); } else wait();
+}
+
+/** Discards everything that the previous user has loaded or typed, and shows the page to another user or to none. */
+function switchUser(me) {
+  clearTimeout(timer);
+  app.page.gone.abort();
+  for (const dialog of document.querySelectorAll('dialog')) dialog.close();
+  report('');
+  Object.assign(app, { me, page: undefined, cluster: '', others: [], role: undefined });
+  show();
+  begin(me);
+}
+
+/** Notices a change of the user's tags, and a login in another tab, which replaces the session of all tabs. */
+async function checkUser() {
+  const { me } = app;
+  const now = await api.get('whoami').catch(() => me);
+  const identity = user => JSON.stringify([user.name, user.tags, user.is_internal_user]);
+  if (me === app.me && identity(now) !== identity(me)) switchUser(now);
 }
 
 /** Learns whether the cluster is a standby or fenced, for the banner on every page. */
@@ -179,19 +205,19 @@ async function begin(me) {
   app.me = me;
   app.asked = true;
   const { page } = app;
-  if (page?.problem?.status === 401) Object.assign(page, { problem: undefined, complete: false });
   if (me && page?.module && !page.complete && !page.loading) load(page);
   draw();
   if (!me) return;
   const [cluster, nodes] = await Promise.all([api.maybe(api.get('cluster-name')), may('monitoring') ? api.maybe(api.get('trine/v1/nodes')) : []])
     .catch(() => []);
+  if (me !== app.me) return;
   app.cluster = cluster?.name ?? '';
   app.others = (nodes ?? []).map(n => ({ ...n, consoleURL: consoleURL(n) })).filter(n => !n.self && n.consoleURL);
   draw();
 }
 
 addEventListener('hashchange', show);
-addEventListener('trine-changed', () => load(app.page)); // from dialog.js
+addEventListener('trine-changed', () => { app.page.changes++; load(app.page); }); // from dialog.js
 document.addEventListener('visibilitychange', () => {
   if (!document.hidden && app.me && app.page?.module) load(app.page); else clearTimeout(timer);
 });
@@ -200,7 +226,7 @@ const known = identify().then(me => {
   Object.assign(app, { me, asked: true });
   setTimeout(begin, 0, me); // the page asks for its figures before anything is drawn
 }, problem => {
-  app.wrong = problem.status === 401 ? '' : problem.message;
+  app.wrong = problem.status === 401 ? takeLogoutError() : problem.message;
   begin(undefined);
 });
 show();

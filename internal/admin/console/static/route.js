@@ -32,6 +32,9 @@ export function toObject(o) {
   return to('topics', o.name, o.protocol === topicProtocols[0] ? {} : { protocol: o.protocol });
 }
 
+/** Returns the page of the client that has a connection. */
+export const toClient = c => to('clients', c.node, c.id);
+
 export const toGroup = g => to('groups', g.name, g.protocol === topicProtocols[0] ? {} : { protocol: g.protocol });
 
 /** How RabbitMQ's API is asked for a page of a list: its names for the same. */

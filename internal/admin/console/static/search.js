@@ -1,7 +1,7 @@
 // The search over all names, which "/" opens.
 import { html, render, nothing } from './lit/lit-html.js';
 import { get, maybe } from './api.js';
-import { ask, toGroup, toObject } from './route.js';
+import { ask, rabbit, to, toClient, toGroup, toObject } from './route.js';
 import { label } from './parts.js';
 
 const shown = 8; // of each kind
@@ -45,21 +45,47 @@ function fits([name, , words], text) {
   return text.toLowerCase().split(/[ -]+/).every(typed => known.some(word => word.startsWith(typed)));
 }
 
-async function find(text, signal, may) {
+const inHost = (kind, { vhost }) => (vhost && vhost !== '/' ? `${kind}, ${vhost}` : kind);
+
+/**
+ * Returns the lists to search. Each has its path, a function that returns an item's name, kind and address, and the tag
+ * that it requires. The server filters the paged lists, and the browser the short ones.
+ * @param {string} text
+ * @returns {[string, (item: any) => string[], string?][]}
+ */
+function sources(text) {
   const q = ask({ name: text, page_size: shown });
-  const [objects, groups, clients] = await Promise.all([
-    maybe(get('trine/v1/objects' + q, signal)), maybe(get('trine/v1/groups' + q, signal)),
-    maybe(get('trine/v1/clients' + q, signal))]);
-  const named = [
-    ...(objects?.items ?? []).map(o => [o.name, o.vhost && o.vhost !== '/' ? `${o.type}, ${o.vhost}` : o.type, toObject(o)]),
-    ...(groups?.items ?? []).map(g => [g.name, 'group', toGroup(g)]),
-    ...(clients?.items ?? []).filter(c => c.name).map(c => [c.name, 'client', '#/connections' + ask({ name: c.name })]),
+  return [
+    [`trine/v1/objects${q}&shared=true`, o => [o.name, inHost(o.type, o), toObject(o)]],
+    ['trine/v1/groups' + q, g => [g.name, 'group', toGroup(g)]],
+    [`trine/v1/clients${q}&merge=true`, c => [c.name || c.address, 'client', toClient(c)]],
+    ['exchanges' + rabbit({ name: text }, { page_size: shown, disable_stats: true }), e => [e.name, inHost('exchange', e), to('exchanges', e.vhost, e.name)]],
+    ['vhosts?columns=name', v => [v.name, 'virtual host', to('vhosts', v.name)]],
+    ['policies', p => [p.name, inHost('policy', p), to('policies', p.vhost, p.name)]],
+    ['operator-policies', p => [p.name, inHost('operator policy', p), to('policies')]],
+    ['users?columns=name', u => [u.name, 'user', to('users', u.name)], 'administrator'],
+    ['shovels', s => [s.name, inHost('shovel', s), to('shovels')], 'transfers'],
+    ['parameters/federation-upstream', u => [u.name, inHost('federation upstream', u), to('federation')], 'policymaker'],
+    ['trine/v1/links', l => [l.name, 'link', to('links', l.name)], 'monitoring'],
+    ['trine/v1/mqtt/sessions' + q, s => [s.client_id, inHost('MQTT session', s), to('sessions', { name: s.client_id })], 'monitoring'],
+    ['trine/v1/nodes?brief=true', n => [`Node ${n.node}`, 'node', to('nodes', n.node)], 'monitoring'],
   ];
+}
+
+/** Returns the results, and the first error. In an outage, the lists that are available still have results. */
+async function find(text, signal, may) {
+  let wrong = '';
+  const lists = await Promise.all(sources(text).filter(([, , tag]) => !tag || may(tag)).map(async ([path, describe]) => {
+    const list = await maybe(get(path, signal)).catch(error => { wrong ||= `Some results are missing: ${error.message}`; });
+    const results = (list?.items ?? list ?? []).map(describe);
+    return list?.page ? results : results.filter(([name]) => name.toLowerCase().includes(text.toLowerCase())).slice(0, shown);
+  }));
+  const named = lists.flat();
   const known = pages(may).filter(p => fits(p, text));
   const byName = ([name]) => fits([name, '', ''], text);
   const places = [...known.filter(byName), ...known.filter(p => !byName(p))]; // those that are called so come first
   const same = ([name]) => name.toLowerCase() === text.toLowerCase();
-  return [...named.filter(same), ...places.map(asPage), ...named.filter(n => !same(n))];
+  return { wrong, found: [...named.filter(same), ...places.map(asPage), ...named.filter(n => !same(n))] };
 }
 
 const asPage = ([name, href]) => [name, 'page', href];
@@ -79,16 +105,12 @@ export function search(may) {
     late = setTimeout(async () => {
       asked = new AbortController();
       const { signal } = asked;
-      try {
-        const found = now.text ? await find(now.text, signal, may) : pages(may).map(asPage);
-        if (!signal.aborted) Object.assign(now, { found, at: 0, wrong: '' });
-      } catch (error) {
-        if (!signal.aborted) Object.assign(now, { found: [], at: 0, wrong: error.message });
-      }
+      const result = now.text ? await find(now.text, signal, may) : { wrong: '', found: pages(may).map(asPage) };
       if (signal.aborted) return;
+      Object.assign(now, result, { at: 0 });
       outdated = false;
       draw();
-      if (enterPending && dialog.open && now.found.length) open(now.found[0][2]);
+      if (enterPending && dialog.open && now.found.length && !now.wrong) open(now.found[0][2]);
     }, 120);
   };
   const key = e => {
@@ -108,7 +130,7 @@ export function search(may) {
   const open = href => { dialog.close(); location.hash = href; };
   const draw = () => render(html`
     <input type="text" role="combobox" aria-label="Search" aria-expanded=${now.found.length > 0} aria-controls="found"
-      aria-activedescendant=${now.found.length ? 'found-' + now.at : nothing} placeholder="Search queues, topics, groups, clients and pages"
+      aria-activedescendant=${now.found.length ? 'found-' + now.at : nothing} placeholder="Search for any object or page"
       autocomplete="off" spellcheck="false" @input=${type} @keydown=${key}>
     <ul id="found" role="listbox" aria-label="Search results">${now.found.map(([name, kind, href], i) => html`
       <li id=${'found-' + i} role="option" aria-selected=${i === now.at} @click=${() => open(href)}><span>${name}</span>${label(kind)}</li>`)}

@@ -58,7 +58,16 @@ api.hooks.beforeRequest = async function keepAlive() {
 export async function logOut() {
   await renewing?.catch(() => {}); // its response would set the cookies again
   renewAt = waitFrom = Infinity;
-  const result = await api.remove('login').catch(() => {});
+  const result = await api.remove('login').catch(problem => {
+    history.replaceState({ logoutError: `Logout was incomplete: ${problem.message}` }, '');
+  });
   if (result?.location) location.assign(result.location);
   else location.reload();
+}
+
+/** Returns why the node could not end the session before this page was loaded, or ''. */
+export function takeLogoutError() {
+  const error = history.state?.logoutError ?? '';
+  history.replaceState(null, '');
+  return error;
 }

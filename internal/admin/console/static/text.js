@@ -40,6 +40,14 @@ export function lasting(ms) {
   return `${whole.format(s / 86400)} days`;
 }
 
+/** Returns a configured duration without rounding, in the largest unit that divides it: 60 h, 7 days, 1,500 ms. */
+export function exactly(ms) {
+  if (!known(ms)) return none;
+  if (ms > 0 && ms % 86_400_000 === 0) return several(ms / 86_400_000, 'day');
+  const [size, unit] = [[3_600_000, 'h'], [60_000, 'min'], [1000, 's']].find(([n]) => ms > 0 && ms % n === 0) ?? [1, 'ms'];
+  return `${count(ms / size)} ${unit}`;
+}
+
 /** How long ago something was. */
 export const ago = at => (known(at) ? lasting(Math.max(0, Date.now() - at)) : none);
 

@@ -35,7 +35,7 @@ function tools(page) {
         .value=${document.activeElement?.name === 'operation' ? noChange : q.operation ?? ''}
         @change=${e => page.ask({ operation: e.target.value, before: undefined }, true)}></label>
       <select aria-label="Outcome" @change=${e => page.ask({ outcome: e.target.value, before: undefined }, true)}>${outcomes.map(([value, text]) =>
-        html`<option value=${value} ?selected=${value === (q.outcome ?? '')}>${text}</option>`)}</select>
+        html`<option value=${value} .selected=${value === (q.outcome ?? '')}>${text}</option>`)}</select>
       <label class="check"><input type="checkbox" .checked=${Boolean(q.all || q.name)} ?disabled=${Boolean(q.name)}
         @change=${e => page.ask({ all: e.target.checked && 1, before: undefined }, true)}>Include MQTT subscriptions and exclusive queues</label></div>
     <div class="tools">${timeField(page, 'since', 'From')}${timeField(page, 'until', 'To')}
@@ -67,13 +67,13 @@ export function view({ source, items, more, incomplete, missing, warnings }, pag
     ${warnings?.map(text => notice('warn', text[0].toUpperCase() + text.slice(1)))}
     ${tools(page)}
     ${table(page, {
-      caption: title, rows: items, key: r => r.id,
+      caption: title, class: 'wrapping', rows: items, key: r => r.id,
       empty: nothingYet(page, 'name', html`<p>No records were found.</p>`),
       columns: [
-        { name: 'Time', short: true, cell: r => html`<time datetime=${r.time}>${moment(Date.parse(r.time))}</time>` },
-        { name: 'User', cell: client },
-        { name: 'Operation', cell: r => r.operation },
-        { name: 'Object', grow: true, cell: object },
+        { name: 'Time', cell: r => html`<time datetime=${r.time}>${moment(Date.parse(r.time))}</time>` },
+        { name: 'User', wide: true, cell: client },
+        { name: 'Operation', wide: true, cell: r => r.operation },
+        { name: 'Object', grow: true, cell: r => html`<div class="narrow"><b>${r.operation}</b> by ${r.user || 'unknown'}</div>${object(r)}` },
         { name: 'Outcome', cell: outcome },
         { name: 'Node', number: true, wide: true, cell: r => r.node },
       ],

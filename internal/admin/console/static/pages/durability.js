@@ -18,6 +18,11 @@ export async function load(get, { query: q }, page) {
     get('trine/v1/objects' + query({ sort: '-promise', state: q.state, name: q.name, page: q.page, protocol: q.protocol, vhost: q.vhost })),
     maybe(get('trine/v1/overview')), get('trine/v1/nodes'),
     without ? get('trine/v1/streams/risk' + query({ without })) : undefined, maybe(get('trine/v1/drills'))]);
+  const failed = nodes.filter(n => !n.alive && page.state.without?.[n.node]);
+  if (failed.length) { // their failure is no longer a forecast
+    for (const n of failed) delete page.state.without[n.node];
+    return load(get, { query: q }, page);
+  }
   return { list, counts: overview?.counts, nodes, risk, tried: tried?.items ?? tried ?? [], without };
 }
 
@@ -31,7 +36,7 @@ export function view({ list, counts, nodes, risk, tried }, page) {
   }
   return html`
     <div class="head"><h1 tabindex="-1">Durability</h1><p>This page shows which failures each queue and topic can tolerate, based on its in-sync replicas.</p></div>
-    ${nodes.length > 1 ? whatIf(nodes, risk, page) : nothing}
+    ${nodes.length > 1 ? whatIf(nodes, risk, counts, page) : nothing}
     ${drills(tried, page)}
     <div class="tools"><div class="buttons" role="group" aria-label="Filter by state">${[['', 'All'], ['down', 'Down'], ['at_risk', 'At risk'],
       ...(counts?.unknown || state === 'unknown' ? [['unknown', 'Unknown']] : []), ['single', 'Not fault tolerant'], ['ok', 'Fault tolerant']].map(([id, name]) =>
@@ -61,7 +66,7 @@ function next({ promise: p }) {
 }
 
 /** Nodes to tick, and what would stop without them. */
-function whatIf(nodes, risk, page) {
+function whatIf(nodes, risk, counts, page) {
   const ticked = page.state.without ??= {};
   const tick = n => e => { ticked[n.node] = e.target.checked; page.refresh(); };
   const zones = [...new Set(nodes.map(n => n.rack).filter(Boolean))];
@@ -77,9 +82,11 @@ function whatIf(nodes, risk, page) {
       <span>Zone ${zone}</span></label>`)}</div>`}
     <p role="status">${!risk ? html`<span class="quiet">Select nodes to see what would happen if they failed.</span>`
       : risk.stops_count ? html`<b>${several(risk.stops_count, 'queue or topic', 'queues and topics')}</b> would be unavailable until the nodes return: ${names(risk.stops)}${more(risk.stops_count)}.`
-        : risk.unknown_count || risk.metadata_stops ? nothing : 'All queues and topics would stay available.'}
+        : risk.unknown_count || risk.metadata_stops ? nothing
+          : counts?.down === 0 ? 'All queues and topics would stay available.' : 'No further queues or topics would become unavailable.'}
+      ${counts?.down ? html` <b>${several(counts.down, 'queue or topic is', 'queues and topics are')} already down.</b>` : nothing}
       ${risk?.metadata_stops ? ' The cluster metadata would lose quorum.' : nothing}
       ${!risk ? nothing : risk.loses_count ? html` If the disks were lost permanently, <b>${several(risk.loses_count, 'queue or topic', 'queues and topics')}</b> would lose acknowledged messages: ${names(risk.loses)}${more(risk.loses_count)}.`
-        : risk.unknown_count ? nothing : ' No acknowledged messages would be lost.'}
+        : risk.unknown_count ? nothing : counts?.down === 0 ? ' No acknowledged messages would be lost.' : nothing}
       ${risk?.unknown_count ? html` The impact is unknown for <b>${several(risk.unknown_count, 'queue or topic', 'queues and topics')}</b>: ${names(risk.unknown)}${more(risk.unknown_count)}.` : nothing}</p></div>`);
 }

@@ -1,13 +1,12 @@
-// The messages of a queue or topic: search, live tail and publishing.
+// The messages of a queue or topic: search and live tail.
 import { html, nothing } from '../lit/lit-html.js';
 import { repeat } from '../lit/directives/repeat.js';
-import { post } from '../api.js';
-import { ask, report } from '../dialog.js';
-import { notice, pairs, state } from '../parts.js';
-import { bytes, count, moment, several, unfolded } from '../text.js';
+import { notice, state } from '../parts.js';
+import { ask as queryString } from '../route.js';
+import { bytes, count, moment, several } from '../text.js';
+import { firstLine, messageView } from './message.js';
 import { filtered, requestOf, searchForm } from './messageform.js';
 import { listMax, MessageSearch } from './messagesearch.js';
-import { lines } from './publish.js';
 
 const states = { waiting: ['idle', 'ready'], unacked: ['warn', 'unacked'], settled: ['ok', 'acked'] };
 
@@ -17,8 +16,11 @@ const searches = new WeakMap();
 /** Draws the Messages tab of a queue or topic. */
 export function browse(o, page) {
   const { query } = page.route;
-  if (!searches.has(page)) searches.set(page, new MessageSearch(page, requestOf(o, query), Boolean(query.tail)));
-  const search = searches.get(page);
+  if (searches.get(page)?.changes !== page.changes) { // a dialog may have added, moved or deleted messages
+    searches.get(page)?.search.abort();
+    searches.set(page, { changes: page.changes, search: new MessageSearch(page, requestOf(o, query), Boolean(query.tail)) });
+  }
+  const { search } = searches.get(page);
   return html`
     ${searchForm(page, o)}
     ${search.problem ? notice('bad', search.problem) : nothing}
@@ -82,9 +84,14 @@ function row(m, o, page) {
   return html`<tr>
     <td class="number">${o.partitions > 1 ? html`<small>${m.partition} / </small>` : nothing}${count(m.offset)}</td>
     <td class="wide">${moment(m.at)}</td><td class="wide">${m.key ?? m.key_base64}</td>
-    <td class="grow"><button type="button" class="plain body" aria-expanded=${open} @click=${toggle}>${firstLine(m)}</button></td>
+    <td class="grow"><button type="button" class="plain body" aria-expanded=${open} @click=${toggle}>${firstLine(m, o.kind === 'topic')}</button></td>
     <td class="number wide">${bytes(m.bytes)}</td>${o.kind === 'queue' ? html`<td>${m.state ? messageState(m, o) : nothing}</td>` : nothing}</tr>
-    ${open ? html`<tr class="opened"><td colspan=${columns}>${whole(m)}</td></tr>` : nothing}`;
+    ${open ? html`<tr class="opened"><td colspan=${columns}>${details(m, o, page)}</td></tr>` : nothing}`;
+}
+
+function details(m, { protocol, vhost, name, kind }, page) {
+  const download = 'api/trine/v1/messages/body' + queryString({ protocol, vhost, name, partition: m.partition, offset: m.offset });
+  return messageView(m, { download, file: `${name}-${m.partition}-${m.offset}`, tombstones: kind === 'topic', state: page.state, draw: page.draw });
 }
 
 /**
@@ -97,38 +104,3 @@ function messageState(message, queue) {
   const possible = [queue.waiting && 'ready', queue.delayed && 'delayed', queue.dead_letters && 'dead letter'];
   return state('idle', possible.filter(Boolean).join(' or '));
 }
-
-export const firstLine = m => (m.body === undefined ? (m.body_base64 ? `(binary data, ${bytes(m.bytes)})` : '(empty)') : m.body.slice(0, 300) || '(empty)');
-
-const filled = o => o && Object.keys(o).length;
-
-export const whole = m => html`<div class="message">
-  ${m.body !== undefined ? html`<pre tabindex="0">${unfolded(m.body)}</pre>` : m.body_base64 ? html`<pre tabindex="0">${hex(m.body_base64)}</pre>` : nothing}
-  ${m.cut ? html`<p class="quiet">The body is truncated. Its full size is ${bytes(m.bytes)}.</p>` : nothing}
-  <h2>Time</h2><p>${new Date(m.at).toJSON() ?? m.at}</p>
-  ${m.key ? html`<h2>Key</h2><pre>${m.key}</pre>` : nothing}
-  ${filled(m.headers) ? html`<h2>Headers</h2>${pairs(m.headers)}` : nothing}
-  ${filled(m.properties) ? html`<h2>Properties</h2>${pairs(m.properties)}` : nothing}</div>`;
-
-/** Bytes as hexadecimal beside what of them is text. */
-function hex(base64) {
-  const all = Uint8Array.from(atob(base64), c => c.charCodeAt(0)).subarray(0, 4096);
-  const rows = [];
-  for (let i = 0; i < all.length; i += 16) {
-    const b = [...all.subarray(i, i + 16)];
-    rows.push(`${i.toString(16).padStart(6, '0')}  ${b.map(x => x.toString(16).padStart(2, '0')).join(' ').padEnd(48)} ${
-      b.map(x => (x > 31 && x < 127 ? String.fromCharCode(x) : '.')).join('')}`);
-  }
-  return rows.join('\n');
-}
-
-/** Publishes one message to a queue or topic. */
-export const publish = (page, o) => ask({
-  title: `Publish to ${o.name}`, action: 'Publish', wide: true,
-  fields: [o.kind === 'topic' && { name: 'key', label: 'Key' }, { name: 'body', label: 'Body', rows: 8 },
-    { name: 'headers', label: 'Headers', rows: 2, placeholder: 'region: eu', help: 'One header per line.' }].filter(Boolean),
-  run: async v => {
-    const at = await post('trine/v1/messages', { protocol: o.protocol, vhost: o.vhost, name: o.name, key: v.key || undefined, headers: lines(v.headers), body: v.body });
-    report(`Published the message at offset ${count(at.offset)}${o.partitions > 1 ? ` in partition ${at.partition}` : ''}.`);
-  },
-}).then(done => done !== undefined && page.ask({}, true)); // reloads the page and repeats its search

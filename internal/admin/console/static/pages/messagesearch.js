@@ -33,9 +33,12 @@ export class MessageSearch {
     this.#run();
   }
 
+  /** Ends the requests without drawing the page. */
+  abort() { this.#controller.abort(); }
+
   /** Stops the search or pauses the tail. */
   cancel() {
-    this.#controller.abort();
+    this.abort();
     this.state = 'canceled';
     this.page.draw();
   }

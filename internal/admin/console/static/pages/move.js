@@ -32,8 +32,8 @@ export async function moveInBatches(path, body, { signal, progress }) {
     });
     moved += batch.moved;
     total ??= batch.moved + batch.left;
-    if (!batch.left || moved >= total) return { moved, left: batch.left };
-    if (signal.aborted || !batch.moved) return { moved, left: batch.left, stopped: signal.aborted ? 'canceled' : 'stalled' };
+    if (!batch.left || moved >= total) return { ...batch, moved };
+    if (signal.aborted || !batch.moved) return { ...batch, moved, stopped: signal.aborted ? 'canceled' : 'stalled' };
     progress(html`<div class="progress"><progress aria-label="Progress" max=${total} value=${moved}></progress>
       <span>Moved ${count(moved)} of ${several(total, 'message')}</span></div>`);
   }

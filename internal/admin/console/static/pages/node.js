@@ -1,23 +1,27 @@
 // One node: what it has, where clients reach it, and how everything leaves it.
 import { html, nothing } from '../lit/lit-html.js';
-import { maybe, post, Refusal } from '../api.js';
+import { Refusal } from '../api.js';
 import { ask } from '../dialog.js';
 import { charts } from '../history.js';
 import { crumbs, facts, menu, notice, pairs, section } from '../parts.js';
 import { listeners } from '../protocols.js';
 import { to, toObject } from '../route.js';
 import { table } from '../table.js';
-import { ago, bytes, count, lasting, several } from '../text.js';
-import { causes, diskFree, nodeState, nodesOf, numberOf } from './nodes.js';
+import { bytes, count, lasting, outages, several } from '../text.js';
+import { nextSteps } from './nextsteps.js';
+import { causes, diskFree, nodeState, nodesOf, numberOf, outageOf, stateAge } from './nodes.js';
 
-export const title = route => `Node ${numberOf(route.args[0])}`;
+export const title = route => `Node ${numberOf(route.args[0]) || route.args[0]}`;
 
 export async function load(get, route) {
   const number = numberOf(route.args[0]);
-  const [nodes, left] = await Promise.all([nodesOf(get), maybe(get(`trine/v1/nodes/leaving?node=${number}`))]);
+  const nodes = await nodesOf(get);
   const node = nodes.find(n => n.node === number);
   if (!node) throw new Refusal(404, 'Node not found.');
-  return { node, nodes, left };
+  const quorum = !nodes.some(n => n.state === 'alone'); // the progress of a drain requires it
+  const progress = quorum && node.draining && node.state !== 'removed' ? get(`trine/v1/nodes/leaving?node=${number}`) : undefined;
+  const [left, overview] = await Promise.all([progress?.catch(problem => ({ problem })), outageOf(get, nodes)]);
+  return { node, nodes, left, overview };
 }
 
 const names = { ...listeners, http: 'HTTP', https: 'HTTPS', link: 'Cluster traffic' };
@@ -32,14 +36,15 @@ function addressRow([key, address]) {
   return [names[key] ?? key, value];
 }
 
-export function view({ node: n, nodes, left }, page) {
+export function view({ node: n, nodes, left, overview }, page) {
   const m = n.machine;
   return html`
     ${crumbs(['Nodes', '#/nodes'])}
-    <div class="head"><h1 tabindex="-1">Node ${n.node}</h1>${nodeState(n)}${n.since && !(n.state === 'alive' && n.causes) ? html`<small>for ${ago(n.since)}</small>` : nothing}
-      ${page.may('administrator') && n.state !== 'removed' ? html`<div class="buttons">${actions(n, nodes, page)}</div>` : nothing}</div>
+    <div class="head"><h1 tabindex="-1">Node ${n.node}</h1>${nodeState(n)}${stateAge(n)}
+      ${page.may('administrator') && n.state !== 'removed' ? html`<div class="buttons">${actions(n, nodes)}</div>` : nothing}</div>
     ${causes([n])}
-    ${n.state === 'draining' && left ? leaving(n, left) : nothing}
+    ${nextSteps(overview, page)}
+    ${left ? leaving(n, left) : nothing}
     ${facts(['Leaders', count(n.streams_led), 'queues and partitions'], ['Replicas', count(n.copies)], ['Disk free', diskFree(n)],
       m.mem_used && ['Memory', bytes(m.mem_used), `of ${bytes(m.mem_limit)}`], m.fd_used && ['Open files', count(m.fd_used), `of ${count(m.fd_total)}`],
       m.uptime && ['Uptime', lasting(m.uptime)])}
@@ -63,28 +68,44 @@ const late = ({ catching_up: c }, page) => section('Lagging replicas', html`${ta
   ] })}${c.copies > (c.worst?.length ?? 0) ? html`<p class="quiet">Showing ${count(c.worst?.length ?? 0)} of ${several(c.copies, 'lagging replica')}.</p>` : nothing}`);
 
 function leaving(n, left) {
-  if (left.empty) return notice('ok', html`Node ${n.node} is drained. You can stop and remove it.`);
-  return notice('warn', html`<p>Draining node ${n.node}: ${several(left.copies, 'replica')} (${bytes(left.bytes)}) remaining.</p>
-    ${left.stuck?.length ? html`<p>${several(left.held, 'replica')} cannot be moved: ${left.stuck.slice(0, 3).map(s => `${s.stream} (${s.why})`).join('; ')}</p>` : nothing}`);
+  if (left.problem) return notice('warn', `The progress of the drain is unknown: ${left.problem.message}`);
+  if (left.empty) return notice('ok', `Node ${n.node} is drained. You can stop and remove it.`);
+  const stuck = left.stuck.slice(0, 3).map(s => `${s.label ?? s.stream} (${s.why})`).join('; ');
+  const advice = left.safe_to_stop ? 'It is safe to stop: it leads nothing, and all queues and topics stay available without it.'
+    : 'It is not safe to stop yet: some queues or topics still depend on it.';
+  return notice(left.safe_to_stop ? 'ok' : 'warn', html`<p><b>Draining node ${n.node}.</b> ${outages[n.state] ? nothing : advice}</p>
+    <p>It still has ${several(left.copies, 'replica')}, and leads ${count(left.leads)}.</p>
+    ${stuck ? html`<p>${several(left.held, 'replica')} cannot be moved: ${stuck}.</p>
+      <p>Before you can remove the node, add another one, or drain it again and drop those replicas.</p>` : nothing}`);
 }
 
-function actions(n, nodes, page) {
-  const others = nodes.filter(o => o.node !== n.node && o.state === 'alive').length;
-  const drain = () => ask({
-    title: `Drain node ${n.node}`, action: `Drain node ${n.node}`,
-    text: html`<p>This transfers the node's leaderships to ${several(others, 'other node')}, and then moves its ${several(n.copies, 'replica')}.
-      Clients stay connected, and you can cancel the drain at any time.</p>
-      <p>A replica can move only to a node that has no replica of the same queue or partition. If there is no such node, it stays here.</p>`,
-    fields: [{ name: 'fewer', type: 'checkbox', label: 'Drop replicas that cannot be moved to another node', help: 'The affected queues and topics will have one less replica.' }],
-    run: v => post('trine/v1/nodes/drain', { node: n.node, fewer_copies: v.fewer }),
-  }).then(done => done !== undefined && page.refresh());
-  const back = () => page.act(() => post('trine/v1/nodes/drain', { node: n.node, back: true }), `Node ${n.node} is back in service.`);
-  const remove = () => ask({
-    title: `Permanently remove node ${n.node}`, action: `Remove node ${n.node}`, danger: true, type: `node ${n.node}`,
-    text: 'The node will be removed from the cluster. To rejoin, it must start with an empty data directory.',
-    run: () => post('trine/v1/nodes/remove', { node: n.node }),
-  }).then(done => { if (done !== undefined) location.hash = to('nodes'); });
-  return html`${n.state === 'draining' ? html`<button type="button" @click=${back}>Cancel drain</button>`
-    : n.state === 'alive' && others ? html`<button type="button" @click=${drain}>Drain</button>` : nothing}
-    ${menu('More', [['Remove node…', remove, true]])}`;
+const drainRequest = body => ({ method: 'POST', path: 'trine/v1/nodes/drain', body });
+
+const drain = n => ask({
+  title: `Drain node ${n.node}`, action: `Drain node ${n.node}`,
+  text: html`<p>This transfers the node's leaderships, and then moves its replicas. MQTT clients are disconnected, and must reconnect to
+    another node. Other clients stay connected. You can cancel the drain at any time.</p>
+    <p>A replica can move only to a node that has no replica of the same queue or partition. If there is no such node, it stays here.</p>`,
+  fields: [{ name: 'fewer', type: 'checkbox', label: 'Drop replicas that cannot be moved to another node', help: 'The affected queues and topics will have one less replica.' }],
+  requests: v => drainRequest({ node: n.node, fewer_copies: v.fewer }), done: `Started to drain node ${n.node}.`,
+});
+
+const cancelDrain = n => ask({
+  title: `Cancel the drain of node ${n.node}`, action: 'Return to service',
+  requests: () => drainRequest({ node: n.node, back: true }), done: `Node ${n.node} is back in service.`,
+});
+
+const remove = n => ask({
+  title: `Permanently remove node ${n.node}`, action: `Remove node ${n.node}`, danger: true, type: `node ${n.node}`,
+  text: 'Drain the node first. To rejoin the cluster later, it must start with an empty data directory.',
+  fields: [n.state === 'dead' && { name: 'force', type: 'checkbox', label: 'Remove it although it still has replicas',
+    help: 'Messages that only this node has will be lost.' }],
+  requests: v => ({ method: 'POST', path: 'trine/v1/nodes/remove', body: { node: n.node, force: v.force } }), next: () => to('nodes'),
+});
+
+function actions(n, nodes) {
+  const others = nodes.some(o => o.node !== n.node && o.state === 'alive');
+  return html`${n.draining ? html`<button type="button" @click=${() => cancelDrain(n)}>Cancel drain</button>` : nothing}
+    ${others ? html`<button type="button" @click=${() => drain(n)}>${n.draining ? 'Drain again' : 'Drain'}</button>` : nothing}
+    ${menu('More', [['Remove node…', () => remove(n), true]])}`;
 }

@@ -1,11 +1,12 @@
 // All nodes: which are there, what they lead, what they have left.
 import { html, nothing } from '../lit/lit-html.js';
-import { maybe, post } from '../api.js';
+import { maybe } from '../api.js';
 import { ask } from '../dialog.js';
 import { notice, section, state } from '../parts.js';
 import { to } from '../route.js';
 import { table } from '../table.js';
 import { ago, bytes, count, lasting, moment, none, outages, sentence, several } from '../text.js';
+import { nextSteps } from './nextsteps.js';
 
 export const title = 'Nodes';
 
@@ -18,8 +19,11 @@ export async function nodesOf(get) {
 
 export async function load(get) {
   const [nodes, events] = await Promise.all([nodesOf(get), maybe(get('trine/v1/events?kind=node&max=10'))]);
-  return [nodes, events, nodes.some(n => n.state === 'dead') ? await maybe(get('trine/v1/overview')) : undefined];
+  return [nodes, events, await outageOf(get, nodes)];
 }
+
+/** Returns the overview, which has the next steps, if a node is unavailable or has a fault. */
+export const outageOf = (get, nodes) => (nodes.some(n => outages[n.state] || n.causes) ? maybe(get('trine/v1/overview')) : undefined);
 
 const columns = ['name', 'running', 'uptime', 'mem_used', 'mem_limit', 'mem_alarm', 'disk_free', 'disk_free_limit',
   'disk_free_alarm', 'fd_used', 'fd_total', 'sockets_used', 'proc_used'].join();
@@ -39,6 +43,9 @@ const conditions = { disk_stalled: ['bad', 'disk stalled'], disk_full: ['bad', '
 export const nodeState = n => state(...(n.state === 'alive' && conditions[n.causes?.[0].kind]
   || n.state === 'dead' && n.not_responding && ['bad', 'not responding']
   || [tones[n.state] ?? 'idle', words[n.state] ?? n.state]));
+
+/** Returns for how long a node has been up or down. The start of a drain or of a fault is not known. */
+export const stateAge = n => (n.since && (outages[n.state] || n.state === 'alive' && !n.causes) ? html`<small>for ${ago(n.since)}</small>` : nothing);
 
 /** The faults of running nodes. A broken link is listed at both of its ends, and shown once. */
 export function causes(nodes) {
@@ -67,17 +74,18 @@ export function view([nodes, events, overview], page) {
   return html`
     <div class="head"><h1 tabindex="-1">Nodes</h1>
       <div class="buttons"><a class="button" href=${to('brokers')}>RocketMQ brokers</a>
-        ${page.may('administrator') ? html`<button type="button" @click=${() => balance(page)}>Rebalance leaders</button>` : nothing}</div></div>
+        ${page.may('administrator') ? html`<button type="button" @click=${balance}>Rebalance leaders</button>` : nothing}</div></div>
     ${gone.length ? notice('bad', html`${gone.length === 1 ? `Node ${gone[0].node} ${outages[gone[0].state]}`
       : `${gone.length} of ${there.length} nodes are unavailable: ${gone.map(n => n.node).join(', ')}`}.`,
-      html`<a class="button" href="#/durability?state=down">View affected queues and topics</a>`) : nothing}
+      html`<a class="button" href=${to('durability', { state: ['down', 'at_risk'].find(s => overview?.counts?.[s]) })}>View affected queues and topics</a>`) : nothing}
     ${causes(there)}
+    ${nextSteps(overview, page)}
     ${repairs(overview)}
     ${table(page, {
       caption: 'Nodes', rows: there, key: n => n.node, sort: 'node',
       columns: [
         { name: 'Node', short: true, sort: 'node', by: n => n.node, cell: n => html`<a href=${to('nodes', n.node)}>Node&nbsp;${n.node}</a>${n.rack ? html` <small>${n.rack}</small>` : nothing}` },
-        { name: 'State', sort: 'state', by: n => n.state, cell: n => html`${nodeState(n)}${n.since && !(n.state === 'alive' && n.causes) ? html` <small>for ${ago(n.since)}</small>` : nothing}` },
+        { name: 'State', sort: 'state', by: n => n.state, cell: n => html`${nodeState(n)} ${stateAge(n)}` },
         { name: 'Leaders', number: true, sort: 'leads', by: n => n.streams_led, cell: n => count(n.streams_led) },
         { name: 'Replicas', number: true, wide: true, sort: 'copies', by: n => n.copies, cell: n => count(n.copies) },
         { name: 'Catching up', wide: true, cell: n => (outages[n.state] ? none : behind(n)) },
@@ -95,8 +103,8 @@ export function view([nodes, events, overview], page) {
     })) : nothing}`;
 }
 
-const balance = page => ask({
+const balance = () => ask({
   title: 'Rebalance leaders', action: 'Rebalance leaders',
   text: 'Redistributes the leaders of queues and partitions across the nodes. Clients stay connected. Each queue or partition pauses for a few milliseconds while its leadership is transferred.',
-  run: () => post('rebalance/queues'),
-}).then(done => done !== undefined && page.refresh());
+  requests: () => ({ method: 'POST', path: 'rebalance/queues' }), done: 'Started to rebalance the leaders.',
+});

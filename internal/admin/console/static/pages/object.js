@@ -6,12 +6,14 @@ import { crumbs, facts, label, menu, notice, pairs, section, state, tabs } from 
 import { partitionTerm, protocols, queueProtocol, topicProtocols } from '../protocols.js';
 import { ask as query, to, toGroup } from '../route.js';
 import { table } from '../table.js';
-import { bytes, change, count, lasting, none, rate, several } from '../text.js';
+import { bytes, change, count, exactly, lasting, none, rate, several } from '../text.js';
 import { loadActions } from './allowed.js';
 import { bind, bindingsTable } from './bindings.js';
 import { changeReplication, deletable, deleteQueue, messagesOf, moveCopies, moveMessages, purge } from './changes.js';
-import { browse, publish } from './messages.js';
+import { returnDeadLetters } from './deadletters.js';
+import { browse } from './messages.js';
 import { atLeast, durability } from './objects.js';
+import { publish } from './publish.js';
 import { ownerNotice, share, shareable, sharingSection } from './sharing.js';
 import { deleteTopic, formsOf, loadSettings, settingsView, topicChanges } from './topics.js';
 
@@ -59,6 +61,7 @@ function more({ object: o, queue, may }, page) {
     may.administer && ['Change replication…', () => changeReplication(page, o)],
     may.administer && ['Move replicas…', () => moveCopies(page, o)],
     may.move && o.kind === 'queue' && ['Move messages…', () => moveMessages(page, o)],
+    may.move && o.kind === 'queue' && ['Return dead letters…', () => returnDeadLetters(o)],
     may.purge && changeable && deletable(o) !== 0 && o.kind !== 'stream' && [`Delete ${messagesOf(o)}…`, () => purge(page, o), true],
     may.delete && queue && [`Delete ${o.kind}…`, () => deleteQueue(page, o), true],
     may.delete && changeable && formsOf(o.protocol) && ['Delete topic…', () => deleteTopic(o), true],
@@ -88,6 +91,7 @@ function figures(o, queue) {
   const stats = queue?.message_stats;
   return facts(
     o.waiting !== undefined && ['Ready', count(o.waiting), o.change === undefined ? nothing : change(o.change)],
+    o.kind !== 'queue' && ['Backlog', count(o.backlog), 'unread by the slowest consumer'],
     o.unacked !== undefined && ['Unacked', count(o.unacked)],
     o.delayed > 0 && ['Delayed', count(o.delayed)],
     o.dead_letters > 0 && ['Waiting dead letters', count(o.dead_letters)],
@@ -212,8 +216,8 @@ const modes = { single: 'none (single replica)', mirror: 'all in-sync replicas',
 const said = ({ mode, copies, min_in_sync: least, flush, retention_ms: kept, compacted,
   tiered, local_retention_ms: localMs, local_retention_bytes: localBytes, ...rest }) => ({
   Replication: mode && (modes[mode] ?? mode), Replicas: copies, 'Minimum in-sync replicas': copies > 1 ? least : undefined,
-  'Flushed to disk': flush && (flush === 'each' ? 'before each acknowledgment' : 'in the background'), Retention: kept && lasting(kept),
-  'Tiered storage': tiered, 'Local retention': localMs && lasting(localMs), 'Local size limit': localBytes && bytes(localBytes),
+  'Flushed to disk': flush && (flush === 'each' ? 'before each acknowledgment' : 'in the background'), Retention: kept && exactly(kept),
+  'Tiered storage': tiered, 'Local retention': localMs && exactly(localMs), 'Local size limit': localBytes && bytes(localBytes),
   Compacted: compacted, ...rest });
 
 function settings(o, queue) {

@@ -4,7 +4,7 @@ import { filter, label, nothingYet, state, tabs } from '../parts.js';
 import { partitionTerm, protocols, queueProtocol } from '../protocols.js';
 import { ask as query, to, toObject } from '../route.js';
 import { table } from '../table.js';
-import { bytes, change, count, rate, several } from '../text.js';
+import { bytes, change, count, rate, sentence, several } from '../text.js';
 import { loadAllowed } from './allowed.js';
 import { newQueue } from './create.js';
 import { creatableProtocols, newTopic } from './topics.js';
@@ -14,7 +14,7 @@ export const title = 'Queues and topics';
 export async function load(get, { page, query: q }) {
   const kind = q.kind ?? (page === 'topics' ? 'topic' : undefined);
   const [list, allowed] = await Promise.all([
-    get('trine/v1/objects' + query({ sort: '-waiting', ...q, kind })), loadAllowed(get, { type: 'queue' })]);
+    get('trine/v1/objects' + query({ sort: '-backlog', ...q, kind, shared: true })), loadAllowed(get, { type: 'queue' })]);
   return { list, allowed };
 }
 
@@ -65,19 +65,19 @@ export function view({ list, allowed }, page) {
   return html`
     <div class="head"><h1 tabindex="-1">Queues and topics</h1><div class="buttons">${createButtons(allowed, q)}</div></div>
     ${objectTabs(page)}
-    <div class="tools">${filter(page, 'name', 'Name, consumers:0, ready>1000, state:down')}
+    <div class="tools">${filter(page, 'name', 'Name, consumers:0, backlog>1000, state:down')}
       <label class="check"><input type="checkbox" .checked=${!!q.internal} @change=${e => set('internal', e.target.checked ? '1' : '')}>
         <span>Show internal</span></label></div>
     ${table(page, {
-      caption: 'Queues and topics', rows: list.items, list, sort: '-waiting',
+      caption: 'Queues and topics', rows: list.items, list, sort: '-backlog',
       key: o => [o.protocol, o.vhost, o.name].join('\n'),
-      empty: nothingYet(page, 'name', html`<p>No queues or topics yet.</p>`),
+      empty: list.filter_error ? html`<p class="wrong" role="alert">${sentence(list.filter_error)}</p>` : nothingYet(page, 'name', html`<p>No queues or topics yet.</p>`),
       columns: [
         { name: 'Name', sort: 'name', grow: true, cell: o => html`<a href=${toObject(o)}>${o.name}</a>${o.vhost && o.vhost !== '/' ? html` <small>${o.vhost}</small>` : nothing}
-          <small class="narrow">${o.kind === 'topic' ? `${protocols[o.protocol]} topic` : o.type}</small>` },
+          ${o.shared_from ? label('shared') : nothing}<small class="narrow">${o.kind === 'topic' ? `${protocols[o.protocol]} topic` : o.type}</small>` },
         { name: 'Type', sort: 'type', wide: true, short: true, cell: o => html`${o.type}${o.kind === 'topic' ? html` ${label(protocols[o.protocol])}` : nothing}${
           o.partitions > 1 ? html` <small>${several(o.partitions, partitionTerm(o.protocol).toLowerCase())}</small>` : nothing}` },
-        { name: 'Ready', sort: 'waiting', number: true, cell: o => count(o.waiting) },
+        { name: 'Backlog', sort: 'backlog', number: true, cell: o => count(o.backlog) },
         { name: 'Unacked', sort: 'unacked', number: true, wide: true, cell: o => count(o.unacked) },
         { name: 'Growth', sort: 'change', number: true, wide: true, cell: o => change(o.change) },
         { name: 'Stored', sort: 'stored', number: true, wide: true, cell: o => atLeast(o, count(o.stored)) },
@@ -93,4 +93,4 @@ export function view({ list, allowed }, page) {
 const tierColumns = [['Local size', 'local_bytes'], ['Remote size', 'remote_bytes'], ['Upload lag', 'upload_lag_bytes']].map(
   ([name, field]) => ({ name, number: true, wide: true, cell: o => bytes(o.tier?.[field]) }));
 
-const readers = o => (o.kind === 'topic' && o.groups !== undefined ? several(o.groups, 'group') : count(o.consumers));
+const readers = o => (o.kind === 'topic' && o.groups ? html`${count(o.consumers)} <small>in ${several(o.groups, 'group')}</small>` : count(o.consumers));

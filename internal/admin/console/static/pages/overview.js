@@ -2,11 +2,11 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { charts } from '../history.js';
 import { facts, notice, section, state } from '../parts.js';
-import { protocols } from '../protocols.js';
+import { protocols, topicProtocols } from '../protocols.js';
 import { to, toGroup, toObject } from '../route.js';
 import { table } from '../table.js';
 import { ago, bytes, change, count, none, outages, rate, sentence, several } from '../text.js';
-import { commandLine } from './aclforms.js';
+import { nextSteps } from './nextsteps.js';
 import { repairs } from './nodes.js';
 
 export const title = 'Overview';
@@ -41,27 +41,15 @@ export function view(o, page) {
   return html`
     <h1 tabindex="-1" class="unseen">Overview</h1>
     ${verdict(o, page)}
-    ${waiting(o)}
+    ${nextSteps(o, page)}
     ${o.recent_loss ? notice('warn', html`<p>Within the last hour, ${o.recent_loss}.</p>`) : nothing}
     ${repairs(o)}
     ${incomplete(o)}
     ${o.warnings?.length ? notice('warn', o.warnings.map(w => html`<p><b>Warning:</b> ${w.text}.</p>`)) : nothing}
     ${o.missing?.includes('objects') ? nothing : figures(o)}
-    ${made ? html`<div class="two">${next(o, page)}${looks(o, page)}</div>` : empty()}
+    ${made ? html`<div class="two">${next(o, page)}${looks(o, page)}</div>` : empty(o)}
     ${page.may('monitoring') ? charts(page, 'cluster') : nothing}
     ${made && !o.missing?.includes('objects') ? byProtocol(o, page) : nothing}`;
-}
-
-/** The first queue or partition that waits for a node that is down, and how to continue without that node. */
-function waiting(o) {
-  const first = o.waiting?.[0];
-  if (!first) return nothing;
-  return notice('warn', html`<div class="remedy">
-    <p>The ${first.label} is waiting for ${first.waits_for.map(n => `node ${n}`).join(' and ')}, which may have acknowledged messages.
-      ${first.node ? `If a restart is not possible, elect the replica on node ${first.node} to continue without those messages.`
-        : 'The running replicas have not all reported their logs yet.'}</p>
-    ${commandLine(first.command)}
-    ${o.waiting_count > 1 ? html`<p><code>trine status --at-risk</code> lists all ${count(o.waiting_count)} that are waiting.</p>` : nothing}</div>`);
 }
 
 const partNames = { objects: 'queues and topics', clients: 'clients', look: 'consumer lag', history: 'history', refused_10m: 'rejected requests' };
@@ -78,7 +66,7 @@ function next(o, page) {
   const which = (r, n, all) => (n === undefined ? none : n ? html`<b>${count(n)}</b> <small class="wide">${all.map((one, i) =>
     html`${i ? ', ' : ''}${one.kind ? html`<a href=${toObject(one)}>${one.name}</a>` : one.name}`)}${n > all.length ? ' …' : ''}</small> ${unknown(r)}`
     : r.unknown_count ? unknown(r) : state('ok', 'none'));
-  const stops = r => (!r.metadata_stops ? which(r, r.stops_count, r.stops)
+  const stops = r => (o.old ? 'already without quorum' : !r.metadata_stops ? which(r, r.stops_count, r.stops)
     : html`${state('bad', 'metadata')} ${r.stops_count ? html`and ${which(r, r.stops_count, r.stops)}` : nothing}`);
   const rows = candidates(o).map(c => ({ ...c, ...page.state.risks?.of[c.query] }));
   const name = r => (r.zone !== undefined ? `Zone ${r.zone}`
@@ -100,7 +88,7 @@ function verdict(o, page) {
   const { ok = 0, single = 0, at_risk: risk = 0, down = 0, unknown = 0 } = o.counts ?? {};
   const all = ok + single + risk + down + unknown;
   const causes = (o.causes ?? []).map(c => html`<p><b>${sentence(c.text)}</b></p>`);
-  const told = ['dead', 'silent', 'no_majority', ...(o.causes ?? []).map(c => c.kind)];
+  const told = ['dead', 'silent', ...(o.causes ?? []).map(c => c.kind)];
   const bad = risk || down;
   const link = page.may('monitoring') && (bad || single)
     ? html`<a class="button" href=${to('durability', { state: down ? 'down' : risk ? 'at_risk' : 'single' })}>View details</a>` : nothing;
@@ -115,7 +103,7 @@ function verdict(o, page) {
     ${o.nodes.filter(n => outages[n.state]).map(n => html`<p><b>Node ${n.node} ${outages[n.state]}</b>${n.since ? html` (for ${ago(n.since)})` : nothing}.</p>`)}
     ${causes}
     ${(o.reasons ?? []).filter(r => !told.includes(r.kind)).map(r => html`<p>${reason(r)}</p>`)}
-    ${o.old || o.verdict === 'unknown' ? html`<p>This node cannot reach a majority of the cluster, so this page may be out of date.</p>` : nothing}`, bad ? link : nothing);
+    ${o.old || o.verdict === 'unknown' ? html`<p>Without a majority of the cluster, this page may be out of date.</p>` : nothing}`, bad ? link : nothing);
 }
 
 const named = { down: 'down', leader_unreachable: 'not available through this node', read_only: 'read-only', at_risk: 'at risk' };
@@ -176,11 +164,12 @@ function byProtocol(o, page) {
 ] }));
 }
 
-const empty = () => {
-  const { hostname } = location;
-  return section('No queues or topics yet', html`<div class="inside">
-    <p>Connect a RabbitMQ, Kafka or RocketMQ client to this host. For example, send and receive a message with kcat:</p>
-    <pre>echo hello | kcat -P -b ${hostname}:9092 -t greetings
-kcat -C -b ${hostname}:9092 -t greetings -e</pre>
-    <p>You can also <a href="#/queues">create a queue</a> in the console.</p></div>`);
-};
+/** Suggests a first message, with the address that this node advertises to kcat. */
+function empty(o) {
+  const address = o.addresses?.[topicProtocols[0]]?.replace(/^(?=:)/, location.hostname);
+  return section('No queues or topics yet', html`<div class="inside stack">
+    <p>Connect a client to this node, or <a href="#/queues">create a queue</a> in the console.</p>
+    ${address ? html`<p>For example, send and receive a message with kcat:</p>
+    <pre>echo hello | kcat -P -b ${address} -t greetings
+kcat -C -b ${address} -t greetings -e</pre>` : nothing}</div>`);
+}

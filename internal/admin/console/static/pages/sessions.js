@@ -1,11 +1,10 @@
 // MQTT sessions.
 import { html, nothing } from '../lit/lit-html.js';
-import { remove } from '../api.js';
-import { ask, report } from '../dialog.js';
+import { ask } from '../dialog.js';
 import { filter, nothingYet, pairs, state } from '../parts.js';
 import { ask as query, to } from '../route.js';
 import { table } from '../table.js';
-import { ago, count, lasting, moment, none } from '../text.js';
+import { ago, count, exactly, moment, none } from '../text.js';
 import { clientTabs } from './clients.js';
 
 export const title = 'MQTT sessions';
@@ -20,7 +19,7 @@ const neverExpires = 0xFFFFFFFF;
 function expiry(s) {
   if (s.expiry_seconds === neverExpires) return 'never';
   if (s.expires_at) return moment(s.expires_at);
-  return s.expiry_seconds ? `${lasting(s.expiry_seconds * 1000)} after disconnect` : 'at disconnect';
+  return s.expiry_seconds ? `${exactly(s.expiry_seconds * 1000)} after disconnect` : 'at disconnect';
 }
 
 /** @param {Session} s */
@@ -37,11 +36,11 @@ const stateCell = s => html`${state(s.state === 'connected' ? 'ok' : 'idle', s.s
 const actions = (page, s) => html`<div class="buttons">
   <button type="button" aria-label=${`Details of ${s.client_id}`} @click=${() => showDetails(s)}>Details</button>
   ${page.may('administrator') ? html`<button type="button" aria-label=${`Delete session ${s.client_id}`}
-    @click=${() => page.act(() => deleteSession(s))}>Delete</button>` : nothing}</div>`;
+    @click=${() => deleteSession(s)}>Delete</button>` : nothing}</div>`;
 
 const stateSelect = page => html`<label>State <select @change=${e => page.ask({ state: e.target.value, page: undefined })}>${
   [['', 'All'], ['connected', 'Connected'], ['offline', 'Offline']].map(([value, name]) =>
-    html`<option value=${value} ?selected=${page.route.query.state === value}>${name}</option>`)}</select></label>`;
+    html`<option value=${value} .selected=${(page.route.query.state ?? '') === value}>${name}</option>`)}</select></label>`;
 
 export const view = (list, page) => html`
   <div class="head"><h1 tabindex="-1">${title}</h1></div>
@@ -56,6 +55,7 @@ export const view = (list, page) => html`
       { name: 'User', wide: true, cell: s => s.user },
       { name: 'Node', number: true, wide: true, cell: s => (s.node ? html`<a href=${to('nodes', s.node)}>${s.node}</a>` : none) },
       { name: 'Ready', number: true, cell: s => count(s.ready) },
+      { name: 'Unacked', number: true, cell: s => count(s.unacked) },
       { name: 'Subscriptions', number: true, wide: true, cell: s => count(s.subscriptions.length) },
       { name: 'Expires', wide: true, cell: expiry },
       { name: '', number: true, cell: s => actions(page, s) },
@@ -81,9 +81,7 @@ function deleteSession(s) {
     title: `Delete session ${s.client_id}`, action: 'Delete session', danger: true,
     text: html`<p>Its subscriptions and undelivered messages will be deleted.
       ${s.state === 'connected' ? 'The client will be disconnected, and its will is published if it has one.' : nothing}</p>`,
-    async run() {
-      await remove('trine/v1/mqtt/session' + query({ vhost: s.vhost, client_id: s.client_id }));
-      report(`Deleted session "${s.client_id}".`);
-    },
+    requests: () => ({ method: 'DELETE', path: 'trine/v1/mqtt/session' + query({ vhost: s.vhost, client_id: s.client_id }) }),
+    done: `Deleted session "${s.client_id}".`,
   });
 }
