@@ -37,16 +37,24 @@ func (a *Admin) providers() []definitions.Provider {
 	return append([]definitions.Provider{acls.Provider{Gate: c.gate, Cluster: c.Cluster()}}, a.table.providers...)
 }
 
-func (a *Admin) exportDefinitions(r *httpjson.Request, _ httpjson.None) (map[string]any, error) {
-	ctx, cancel := context.WithTimeout(r.Context(), await.Timeout)
+// syncMetadata waits until this node has the current cluster metadata. It fails if the node cannot reach a majority.
+func (a *Admin) syncMetadata(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, await.Timeout)
 	defer cancel()
-	if err := synced(ctx, a.side.Load().Cluster()); err != nil { // an outdated export could later prune what it lacks
+	return synced(ctx, a.side.Load().Cluster())
+}
+
+func (a *Admin) exportDefinitions(r *httpjson.Request, _ httpjson.None) (map[string]any, error) {
+	if err := a.syncMetadata(r.Context()); err != nil { // an outdated export could later prune what it lacks
 		return nil, err
 	}
 	return definitions.Export(r.Context(), a.providers(), definitions.Request{Caller: r.Caller, Client: auth.InfoOf(r.Request)})
 }
 
 func (a *Admin) planDefinitions(r *httpjson.Request, q applyQuery, sections map[string]json.RawMessage) (*operation.Op[*operation.Plan], error) {
+	if err := a.syncMetadata(r.Context()); err != nil { // an isolated node would report a match that it cannot know
+		return nil, err
+	}
 	steps, err := definitions.Plan(r.Context(), a.providers(),
 		definitions.Request{Caller: r.Caller, Client: auth.InfoOf(r.Request), Sections: sections, Prune: q.Prune})
 	return &operation.Op[*operation.Plan]{Steps: steps, Result: steps.Plan()}, err

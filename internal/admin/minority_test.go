@@ -46,4 +46,7 @@ func TestReadsAreAnsweredAtOnceWithoutAMajority(t *testing.T) {
 			t.Errorf("%s: after %v: %s; want %s", path, time.Since(began), body, want)
 		}
 	}
+	if _, body := ask(t, s.URL, "POST", "/api/trine/v1/definitions?dry_run=true", `{"acls":[]}`); !strings.Contains(body, "majority") {
+		t.Errorf("definitions were compared with a state that may be outdated: %s", body)
+	}
 }
