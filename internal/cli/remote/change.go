@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -113,7 +114,7 @@ func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
 	if ch.ReturnsPlan && !ch.DryRun && (ch.Yes || !term.Asked()) {
 		r := requests[0]
 		if err := ch.client.Call(r.Method, r.Path, r.Query, r.Body, &ch.Plan); err != nil {
-			return err
+			return explainLostResponse(err)
 		}
 		ch.warn()
 		return ch.print(true, report)
@@ -140,7 +141,7 @@ func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
 		if r.Send != nil {
 			err = r.Send(query)
 		} else {
-			err = ch.client.Call(r.Method, r.Path, query, r.Body, r.Result)
+			err = explainLostResponse(ch.client.Call(r.Method, r.Path, query, r.Body, r.Result))
 		}
 		if err != nil {
 			if err = ch.explain(&r.Request, err); err != nil {
@@ -157,6 +158,14 @@ func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
 		return nil
 	}
 	return ch.print(true, report)
+}
+
+// explainLostResponse adds the consequence to the error of a change whose connection ended without a response.
+func explainLostResponse(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+		return fmt.Errorf("%w; the change may have been applied, completely or in part, so check with --dry-run", err)
+	}
+	return err
 }
 
 // RunAll is Run for requests whose Done is the whole report.
