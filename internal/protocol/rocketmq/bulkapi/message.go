@@ -38,8 +38,8 @@ var properties = []property{
 // typeRequirements explains what makes a message of each type.
 var typeRequirements = map[string]string{
 	"NORMAL":          "must not have a message group, delay, priority or lite topic; to change the type, use trine topic alter --type",
-	"FIFO":            "require a message group (--message-group)",
-	"DELAY":           "require a delay (--delay)",
+	"FIFO":            "require a message group (trine produce --message-group)",
+	"DELAY":           "require a delay (trine produce --delay)",
 	"PRIORITY":        "require the property priority",
 	topology.TypeLite: "require the property lite_topic",
 	"TRANSACTION":     "require a client with a transaction checker",
