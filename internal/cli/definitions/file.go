@@ -69,7 +69,7 @@ func parseYAML(text []byte) (document any, err error) {
 	if err := d.Decode(&root); err == io.EOF {
 		return nil, errors.New("the file is empty")
 	} else if err != nil {
-		return nil, err
+		return nil, explainYAML(err)
 	}
 	for err = d.Decode(&next); err == nil; err = d.Decode(&next) {
 		if next.Content[0].Tag != "!!null" { // a separator at the end is harmless
@@ -82,6 +82,20 @@ func parseYAML(text []byte) (document any, err error) {
 	keepAsText(&root)
 	err = root.Decode(&document)
 	return document, err
+}
+
+// explainYAML adds the usual cause to the parser's least helpful errors.
+func explainYAML(err error) error {
+	for message, hint := range map[string]string{
+		"cannot start any token":         "indent with spaces instead of tabs, and quote a value that starts with @, % or `",
+		"expected alphabetic or numeric": `quote a value that starts with * or &, as in name: "*"`,
+		"unknown anchor":                 `quote a value that starts with *, as in routing_key: "*.eu"`,
+	} {
+		if strings.Contains(err.Error(), message) {
+			return fmt.Errorf("%w; %s", err, hint)
+		}
+	}
+	return err
 }
 
 // keepAsText marks the scalars as strings that YAML would silently change: keys, dates, and numbers such as 0123 or 1.10.

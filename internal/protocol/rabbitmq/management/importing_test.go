@@ -209,3 +209,19 @@ func TestImportSkipsExistingBindings(t *testing.T) {
 		t.Errorf("the plan for a new binding has the changes %v", plan.Changes)
 	}
 }
+
+func TestImportRefusesConflictingEntries(t *testing.T) {
+	for _, section := range []string{"queues", "exchanges"} {
+		s := newStageWithUsers(t)
+		entry := func(durable bool) object {
+			return object{"vhost": "/", "name": "a", "type": "topic", "durable": durable}
+		}
+		conflicting := object{section: []object{entry(true), entry(false)}}
+		s.want(400, "POST", "definitions", conflicting)
+		s.want(404, "GET", section+"/%2F/a", nil)
+
+		s.want(204, "PUT", "vhost-limits/%2F/max-queues", object{"value": 1})
+		s.want(204, "POST", "definitions", object{section: []object{entry(true), entry(true)}})
+		s.want(204, "POST", "definitions", conflicting) // an import skips what exists
+	}
+}

@@ -86,6 +86,10 @@ func TestApplyRefusesWhatItWouldIgnore(t *testing.T) {
 		`{"exchanges":[{"vhost":"/","name":"x","type":"direct"}]}`:                       `exchange "x"`,
 		`{"queues":[{"vhost":"/","name":"new","durabel":true}]}`:                         `unknown field "durabel"`,
 		`{"users":[{"name":"a"},{"name":"a"}]}`:                                          "repeated",
+		`{"permissions":[{"vhost":"/","user":"guest","raed":".*"}]}`:                     `unknown field "raed"`,
+		`{"users":[{"name":"a","pasword_file":"x"}]}`:                                    "or password_file",
+		`{"queues":[{"vhost":"/","name":123}]}`:                                          "put 123 in quotes",
+		`{"queues":[{"vhost":"/","name":"a"},{"vhost":"/"}]}`:                            `entry 2 of section "queues" has no name`,
 		`{"users":[{"name":"a","password":""}]}`:                                         "must not be empty",
 		`{"users":[{"name":"a","keys":{"rocketmq":{}}}]}`:                                "incomplete",
 		`{"users":[{"name":"guest"}]}`:                                                   "last administrator",
@@ -94,6 +98,27 @@ func TestApplyRefusesWhatItWouldIgnore(t *testing.T) {
 		if _, err := s.planDefinitions([]byte(document), false); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got the error %v, want %q", document, err, want)
 		}
+	}
+}
+
+func TestApplyCreatesDurableObjectsByDefault(t *testing.T) {
+	s := newStageWithUsers(t)
+	s.applyDefinitions([]byte(`{"exchanges":[{"vhost":"/","name":"x","type":"topic"}],"queues":[{"vhost":"/","name":"q","durable":null}]}`), false)
+	for _, path := range []string{"exchanges/%2F/x", "queues/%2F/q"} {
+		if durable := s.get(path).(object)["durable"]; durable != true {
+			t.Errorf("%s: durable is %v", path, durable)
+		}
+	}
+}
+
+func TestApplyWarnsOnceAboutAnUnknownTag(t *testing.T) {
+	s := newStageWithUsers(t)
+	document := []byte(`{"users":[{"name":"ops","tags":["adminstrator","monitoring"]}]}`)
+	if warnings := s.applyDefinitions(document, false).Warnings; len(warnings) != 1 || !strings.Contains(warnings[0], `"adminstrator"`) {
+		t.Errorf("got the warnings %q, want one about the misspelled tag", warnings)
+	}
+	if warnings := s.applyDefinitions(document, false).Warnings; len(warnings) > 0 {
+		t.Errorf("the unchanged user causes the warnings %q", warnings)
 	}
 }
 

@@ -51,13 +51,16 @@ func (x Exchange) Check() error {
 func DeclareExchanges(ctx context.Context, s *Session, mode Mode, exchanges ...Exchange) (*Op, error) {
 	return send(ctx, s, exchanges, func(x Exchange, rights *acl.Rights) (method, error) {
 		existing := s.exchange(x.VHost, x.Name)
-		if existing != nil && s.Origin.skipsExisting() {
+		if existing != nil && s.Origin.skipsExisting() && existing != s.planned.exchanges[resource{x.VHost, x.Name}] {
 			return method{}, nil
 		}
 		if err := cmp.Or(declare.NotDefault(x.Name), rights.May(acl.Configure, auth.Exchange, x.Name), declare.Exchange(x.Type, x.Arguments)); err != nil {
 			return method{}, err
 		}
 		m := &wire.ExchangeDeclare{Exchange: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: x.Arguments}
+		if existing != nil && s.Origin.skipsExisting() { // an earlier entry creates it
+			return method{}, declare.SameExchange(existing, m, x.VHost)
+		}
 		c, err := mode.begin(x, existing != nil)
 		switch {
 		case err != nil:

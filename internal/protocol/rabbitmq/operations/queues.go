@@ -73,9 +73,10 @@ func (s *Session) queueRoom(vhost string) (limit, count int) {
 
 // checkQueueLimits returns RabbitMQ's error for definitions with more queues than a virtual host may have.
 func (s *Session) checkQueueLimits(queues []Queue) error {
-	added := map[string]int{}
+	added, seen := map[string]int{}, map[resource]bool{}
 	for _, q := range queues {
-		if s.Origin != Request && s.queue(q.VHost, q.Name) == nil {
+		if s.Origin != Request && s.queue(q.VHost, q.Name) == nil && !seen[resource{q.VHost, q.Name}] {
+			seen[resource{q.VHost, q.Name}] = true
 			added[q.VHost]++
 		}
 	}
@@ -90,7 +91,7 @@ func (s *Session) checkQueueLimits(queues []Queue) error {
 
 func (s *Session) checkQueue(mode Mode, q Queue, rights *acl.Rights) (method, error) {
 	existing := s.queue(q.VHost, q.Name)
-	if existing != nil && s.Origin.skipsExisting() {
+	if s.Origin.skipsExisting() && s.Front.View().Queue(q.VHost, q.Name) != nil {
 		return method{}, nil
 	}
 	vhost, _ := s.vhost(q.VHost)
@@ -100,6 +101,9 @@ func (s *Session) checkQueue(mode Mode, q Queue, rights *acl.Rights) (method, er
 	}
 	if err := cmp.Or(declare.Reserved("queue", q.Name), rights.May(acl.Configure, auth.Queue, q.Name)); err != nil {
 		return method{}, err
+	}
+	if existing != nil && s.Origin.skipsExisting() { // an earlier entry creates it
+		return method{}, declare.SameQueue(existing, m, kind)
 	}
 	c, err := mode.begin(q, existing != nil)
 	m.Arguments = q.Arguments // the broker adds the type if that is configured

@@ -49,7 +49,7 @@ type decoder struct {
 var clusterSections = []string{"users", "vhosts", "permissions", "topic_permissions", "global_parameters"}
 
 // decode returns the entries of a file, after checking what does not depend on the cluster. Of an import's repeated
-// entries, the last one counts.
+// entries, the last one counts, except for queues and exchanges: their plan checks that the entries are equivalent.
 func decode(o object, vhost string, origin operations.Origin) (*file, error) {
 	d, f := decoder{origin, vhost, hashedBy(o)}, &file{index: map[string]int{}}
 	err := d.each(o, func(section string, _ int, e object) error {
@@ -59,15 +59,15 @@ func decode(o object, vhost string, origin operations.Origin) (*file, error) {
 		}
 		name := operations.EntryName(entry)
 		at, repeated := f.index[name]
-		if err == nil && origin == operations.Apply {
-			if err = checkFields(section, e); repeated {
+		if origin == operations.Apply {
+			if err = cmp.Or(checkFields(section, e), err); repeated { // a misspelled field explains a missing one
 				err = apijson.Bad("the entry is repeated")
 			}
 		}
 		switch {
 		case err != nil:
 			return &apijson.EntryError{Entry: name, Err: err}
-		case repeated:
+		case repeated && section != "queues" && section != "exchanges":
 			f.entries[at] = entry
 		default:
 			f.index[name], f.entries = len(f.entries), append(f.entries, entry)
@@ -88,7 +88,7 @@ func (d decoder) each(o object, visit func(section string, i int, e object) erro
 			continue
 		}
 		for i, e := range list {
-			if err := d.checkIdentity(section, e); err != nil {
+			if err := d.checkIdentity(section, i+1, e); err != nil {
 				return err
 			}
 			if err := visit(section, i, e); err != nil {
@@ -99,16 +99,23 @@ func (d decoder) each(o object, visit func(section string, i int, e object) erro
 	return nil
 }
 
-func (d decoder) checkIdentity(section string, e object) error {
+// checkIdentity returns an error if an entry lacks its name or its virtual host. position starts at 1.
+func (d decoder) checkIdentity(section string, position int, e object) error {
+	for _, key := range []string{"name", "vhost", "user"} {
+		if _, isText := e[key].(string); d.origin == operations.Apply && e[key] != nil && !isText {
+			return apijson.Bad(fmt.Sprintf("entry %d of section %q: %s must be a string; put %v in quotes", position, section, key, e[key]))
+		}
+	}
 	name, named := e["name"].(string)
 	if !strings.HasSuffix(section, "permissions") && section != "bindings" && (!named || name == "" && section != "exchanges") {
-		return apijson.Bad(fmt.Sprintf("an entry of section %q has no name; nothing was imported", section))
+		return apijson.Bad(fmt.Sprintf("an entry of section %q has no name; nothing was imported", section)).
+			Explain(core.Invalid, "entry %d of section %q has no name", position, section)
 	}
 	inVHost := !slices.Contains(clusterSections, section) || strings.HasSuffix(section, "permissions")
 	if inVHost && d.vhost == "" && apijson.Text(e, "vhost") == "" {
 		return apijson.Bad(fmt.Sprintf("an entry of section %q has no vhost; to import the definitions of a single "+
 			"virtual host, use /api/definitions/VHOST", section)).
-			Explain(core.Invalid, `an entry of section %q has no vhost; specify it, for example "/"`, section)
+			Explain(core.Invalid, `entry %d of section %q has no vhost; specify it, for example "/"`, position, section)
 	}
 	return nil
 }
@@ -164,6 +171,9 @@ func (d decoder) entry(section string, e object) (operations.Entry, error) {
 	}
 	if section == "exchanges" {
 		x, err := operations.DecodeExchange(vhost, name, e)
+		if e["durable"] == nil && d.origin == operations.Apply {
+			x.Durable = true
+		}
 		return x, cmp.Or(err, checkFlags(e))
 	}
 	var conflict error
@@ -171,7 +181,7 @@ func (d decoder) entry(section string, e object) (operations.Entry, error) {
 		conflict = applyQueueType(e)
 	}
 	q, err := operations.DecodeQueue(vhost, name, e)
-	if _, specified := e["durable"]; !specified {
+	if value, specified := e["durable"]; !specified || value == nil && d.origin == operations.Apply {
 		q.Durable = true
 	}
 	return q, cmp.Or(err, conflict, checkFlags(e))

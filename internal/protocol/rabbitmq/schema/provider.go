@@ -131,10 +131,27 @@ func (p Provider) plan(ctx context.Context, r definitions.Request) (*operations.
 	}
 	s := &operations.Session{Service: p.Service, Caller: r.Caller, Client: r.Client, Administrator: true, Origin: operations.Apply}
 	op, err := f.plan(ctx, s)
-	if err != nil || !r.Prune {
-		return op, err
+	if err != nil {
+		return nil, err
+	}
+	p.warnAboutTags(f, op)
+	if !r.Prune {
+		return op, nil
 	}
 	return op, p.prune(ctx, s, r, f, op)
+}
+
+// warnAboutTags warns if a user gets a tag that has no effect, which is usually a typo.
+func (p Provider) warnAboutTags(f *file, op *operations.Op) {
+	known := p.Users()
+	for _, u := range entriesOf[operations.User](f) {
+		current, _ := known.Account(u.Name)
+		for _, tag := range u.Tags {
+			if !slices.Contains(auth.EffectiveTags, tag) && !slices.Contains(current.Tags, tag) {
+				op.Warn("tag %q of user %q grants no access; the recognized tags are %s", tag, u.Name, strings.Join(auth.EffectiveTags, ", "))
+			}
+		}
+	}
 }
 
 // expandSingleVHost converts RabbitMQ's export of one virtual host to the form that names it in each entry.
@@ -196,6 +213,8 @@ func checkFields(section string, e object) error {
 		_, isFlag := value.(bool)
 		_, isObject := value.(object)
 		switch list, isList := value.([]any); {
+		case section == "users" && !slices.Contains(fields[section], key):
+			return refuse("unknown field %q (use %s, or password_file with trine definitions apply)", key, strings.Join(fields[section], ", "))
 		case !slices.Contains(fields[section], key):
 			return refuse("unknown field %q (use %s)", key, strings.Join(fields[section], ", "))
 		case value == nil:
