@@ -217,7 +217,7 @@ var everyRelease = []part{
 			`./tests/operation/console TestAMQP10AndStreamConnectionsAreShown TestBackupsAreDownloadedAndRestored
 				TestChartsSurviveARestart TestConsoleSetsUpLeastPrivilegeForEachProtocol TestGroupsTransactionsAndBrokersAreManaged
 				TestLinksAreShown TestMessageSearch TestOverviewShowsAPendingRepair TestShovelsAreManaged TestSingleSignOn
-				TestTopicsQueuesAndClientsAreManaged TestUserIsBlockedAndUnblocked`,
+				TestTopicsQueuesAndClientsAreManaged TestUserIsBlockedAndUnblocked TestEveryDialogChangesOnlyWhatItStates`,
 			`./tests/operation/helm TestChart`,
 			`./tests/operation/manual TestTheManualsCommandsWork/docs/operate/DRILLS.md`,
 			`./tests/operation/installed TestTwoCommandsInstallFromARepository`,
