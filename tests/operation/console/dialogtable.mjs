@@ -85,7 +85,7 @@ export const dialogs = {
   'publish to a queue': { ...queuePage, open: 'Publish', values: { body: 'hello' }, unplanned: true },
   'move messages': { ...queuePage, setup: name => Promise.all([queue(name, 3), queue(`${name}.to`)]), open: 'Move messages…', values: { to: '$.to' } },
   'return dead letters': { ...queuePage, setup: deadLetters, open: 'Return dead letters…' },
-  'purge a queue': { ...queuePage, open: /^\s*(Purge|Delete.*messages)/ },
+  'purge a queue': { ...queuePage, open: 'Delete messages…' },
   'delete a queue': { ...queuePage, open: 'Delete queue…' },
   'change the replication': { ...topicPage, open: 'Change replication…', values: { copies: '2', minimum: '1' } },
   'move replicas': { ...queuePage, open: 'Move replicas…', values: { first: '1', 2: false, 3: false } },

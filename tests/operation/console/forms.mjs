@@ -12,7 +12,7 @@ const error = text => dialog.getByRole('alert').getByText(text).waitFor();
 /** Opens a page, and then a dialog with the keyboard. A name that ends with "…" is in the page's menu. */
 async function openDialog(address, name) {
   await go(page, address);
-  if (String(name).includes('…')) await main.getByText('More', { exact: true }).press('Enter');
+  if (name.endsWith('…')) await main.getByText('More', { exact: true }).press('Enter');
   await main.getByRole('button', { name, exact: true }).press('Enter');
   await planned(page);
 }
@@ -124,7 +124,7 @@ await run(page, {
 
   async 'a purge asks again if many more messages have arrived'() {
     await queue('forms.purged', 5);
-    await openDialog('#/queues/%2F/forms.purged', /^Delete.*messages…/);
+    await openDialog('#/queues/%2F/forms.purged', 'Delete messages…');
     await plan.getByText('Deletes 5 messages.').waitFor();
     await publish('amqp', 'forms.purged', 30);
     await confirm('Delete messages');

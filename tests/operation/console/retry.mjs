@@ -32,7 +32,8 @@ await run(page, {
     await main.getByText('Delayed', { exact: true }).waitFor();
     await checkView(page, 'delayed messages');
     await main.getByText('More', { exact: true }).click();
-    await main.getByRole('button', { name: 'Delete 1 message…' }).waitFor();
+    await main.getByRole('button', { name: 'Delete messages…' }).click();
+    await dialog.getByText('Deletes 1 message.').waitFor();
     await page.keyboard.press('Escape');
     await go(page, '#/queues/%2F/retry.failed?view=messages');
     await main.getByRole('cell', { name: 'delayed', exact: true }).waitFor();

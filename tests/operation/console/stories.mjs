@@ -183,7 +183,7 @@ const stories = {
     await dialog.waitFor({ state: 'hidden' });
     await go(page, '#/queues/%2F/archive');
     await page.locator('main').getByText('More', { exact: true }).click();
-    await page.getByRole('button', { name: 'Delete 1 ready message…' }).click();
+    await page.getByRole('button', { name: 'Delete messages…' }).click();
     await confirm('Delete messages');
     await dialog.waitFor({ state: 'hidden' });
     const left = await Promise.all(['letters', 'archive'].map(async name => (await api('GET', 'queues/%2F/' + name)).messages_ready));

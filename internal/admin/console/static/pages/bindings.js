@@ -36,10 +36,9 @@ const unbind = b => ask({
 
 /**
  * Binds a queue or an exchange to an exchange.
- * @param {unknown} page
  * @param {{ vhost: string, source?: string, destination?: string }} fixed the source exchange, or the destination queue
  */
-export const bind = (page, fixed) => ask({
+export const bind = fixed => ask({
   title: fixed.source ? `Add a binding from ${fixed.source}` : `Bind ${fixed.destination} to an exchange`, action: 'Bind',
   fields: [
     ...fixed.source ? [

@@ -8,8 +8,6 @@ import { several } from '../text.js';
 
 /** @import { HealthNode, HealthStream, MonitorDetail, MonitorPurged } from 'trine-api' */
 
-export { moveMessages } from './move.js';
-
 /**
  * Returns the internal names of a queue, or of all partitions of a topic.
  * @param {MonitorDetail} o
@@ -21,10 +19,9 @@ const hasMinimum = values => ['insync', 'pair'].includes(values.mode);
 
 /**
  * Changes the replication mode and the number of replicas.
- * @param {unknown} page
  * @param {MonitorDetail} o
  */
-export async function changeReplication(page, o) {
+export async function changeReplication(o) {
   /** @type {HealthStream[]} */
   const [now] = await get('trine/v1/streams?name=' + part(streamsOf(o)[0]));
   const known = descriptions[o.protocol]?.modes ?? [];
@@ -56,10 +53,9 @@ export async function changeReplication(page, o) {
 
 /**
  * Selects the nodes that have the replicas, and the preferred leader.
- * @param {unknown} page
  * @param {MonitorDetail} o
  */
-export async function moveCopies(page, o) {
+export async function moveCopies(o) {
   /** @type {[HealthNode[], HealthStream[]]} */
   const [all, [now]] = await Promise.all([get('trine/v1/nodes'), get('trine/v1/streams?name=' + part(streamsOf(o)[0]))]);
   const current = (now.members ?? []).map(member => member.node);
@@ -80,7 +76,8 @@ export async function moveCopies(page, o) {
   });
 }
 
-export const purge = (page, o) => ask({
+/** @param {MonitorDetail} o */
+export const purge = o => ask({
   title: `Purge ${o.name}`, action: 'Delete messages', danger: true,
   text: o.kind === 'queue' ? 'The messages will be deleted permanently, without dead-lettering. The queue and its unacknowledged messages are kept.'
     : 'The messages will be deleted permanently for all consumer groups. The topic is kept.',
@@ -88,26 +85,11 @@ export const purge = (page, o) => ask({
   done: (/** @type {MonitorPurged[]} */ [response]) => `Deleted ${several(response.purged, 'message')}.`,
 });
 
-export const deleteQueue = (page, o) => ask({
+/** @param {MonitorDetail} o */
+export const deleteQueue = o => ask({
   title: `Delete ${o.kind} ${o.name}`, action: `Delete ${o.kind}`,
   text: 'Its messages and bindings will be deleted permanently, and its consumers will be canceled.',
-  requests: () => ({ method: 'DELETE', path: `queues/${part(o.vhost)}/${part(o.name)}` }),
+  requests: () => ({ method: 'DELETE', path: `queues/${part(o.vhost ?? '/')}/${part(o.name)}` }),
   done: `Deleted ${o.kind} "${o.name}".`,
   next: () => to('queues'),
 });
-
-/**
- * Returns how many messages a purge would delete.
- * @param {{kind: string, waiting?: number, delayed?: number, dead_letters?: number, stored?: number}} o a queue or topic
- * @returns {number|undefined} undefined if the number is unknown
- */
-export function deletable(o) {
-  if (o.kind !== 'queue') return o.stored;
-  return o.waiting === undefined ? undefined : o.waiting + (o.delayed ?? 0) + (o.dead_letters ?? 0);
-}
-
-/** What a purge deletes: "3 ready messages". */
-export function messagesOf(o) {
-  const n = deletable(o);
-  return n === undefined ? 'all messages' : several(n, o.kind === 'queue' && !o.delayed && !o.dead_letters ? 'ready message' : 'message');
-}

@@ -1,6 +1,6 @@
 // Drills: a test queue like the one in question is kept busy while something breaks, and every message is counted.
 import { html, nothing } from '../lit/lit-html.js';
-import { part, post, remove } from '../api.js';
+import { part, remove } from '../api.js';
 import { ask } from '../dialog.js';
 import { spark } from '../chart.js';
 import { section, state } from '../parts.js';
@@ -15,13 +15,14 @@ export function lastDrill(all, o) {
   return html`${d.kept ? state('ok', 'passed') : state('bad', 'failed')} <small>${lasting(d.gap_ms)}, ${ago(d.ended)} ago</small>`;
 }
 
-export const startDrill = (page, o) => ask({
+export const startDrill = o => ask({
   title: `Run a failure drill for ${o.name}`, action: 'Start drill',
   text: html`<p>The drill creates a test queue of the same type on the same nodes. It publishes 100 messages per second for 30 seconds, and interrupts the leader during that time. It does not publish to or consume from ${o.name}.</p>`,
   fields: [{ name: 'fault', label: 'Scenario', value: 'handover', options: [['handover', 'Leadership transfer (safe)'], ['death', 'Node failure (you stop the node)']],
     help: v => (v.fault === 'death' ? 'The console shows which node to stop and how, then waits until you stop it.' : 'Transfers leadership of the test queue to another node, as a planned restart does.') }],
-  run: v => post('trine/v1/drills', { protocol: o.protocol, vhost: o.vhost, name: o.name, fault: v.fault }),
-}).then(done => done !== undefined && page.refresh());
+  requests: v => ({ method: 'POST', path: 'trine/v1/drills', body: { protocol: o.protocol, vhost: o.vhost || undefined, name: o.name, fault: v.fault } }),
+  done: 'Started the drill.',
+});
 
 const freshFor = 10 * 60_000; // how long the result of the last drill stands above the list
 

@@ -32,7 +32,7 @@ export function view({ list, counts, nodes, risk, tried }, page) {
   if (ask) {
     page.state.drill = ask;
     const { protocol, vhost } = page.route.query;
-    queueMicrotask(() => startDrill(page, { protocol, vhost, name: ask }));
+    queueMicrotask(() => startDrill({ protocol, vhost, name: ask }));
   }
   return html`
     <div class="head"><h1 tabindex="-1">Durability</h1><p>This page shows which failures each queue and topic can tolerate, based on its in-sync replicas.</p></div>
@@ -52,7 +52,7 @@ export function view({ list, counts, nodes, risk, tried }, page) {
         { name: 'If another node fails', wide: true, cell: next },
         ...(tried.length || page.may('administrator') ? [{ name: 'Last drill', wide: true, cell: o => lastDrill(tried, o) }] : []),
         ...(page.may('administrator') ? [{ name: '', number: true, cell: o => (o.promise?.state === 'down' ? nothing
-          : html`<button type="button" class="quiet" aria-label=${`Run drill for ${o.name}`} @click=${() => startDrill(page, o)}>Run drill</button>`) }] : []),
+          : html`<button type="button" class="quiet" aria-label=${`Run drill for ${o.name}`} @click=${() => startDrill(o)}>Run drill</button>`) }] : []),
       ],
     })}`;
 }

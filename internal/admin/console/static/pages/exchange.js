@@ -50,7 +50,7 @@ export function view({ exchange: x, from, into, path, allowed }, page) {
     ${x.message_stats ? facts(['In', rate(x.message_stats.publish_in_details?.rate)], ['Out', rate(x.message_stats.publish_out_details?.rate)]) : nothing}
     ${charts(page, 'exchange', x)}
     ${x.name ? section('Bindings', bindingsTable(page, from, 'destination', may('read'), noBindings(x)),
-      may('read') ? html`<button type="button" @click=${() => bind(page, { vhost: x.vhost, source: x.name })}>Add binding</button>` : nothing)
+      may('read') ? html`<button type="button" @click=${() => bind({ vhost: x.vhost, source: x.name })}>Add binding</button>` : nothing)
       : section('Bindings', html`<p>The default exchange routes each message to the queue whose name equals the routing key.</p>`)}
     ${into.length ? section('Incoming bindings', bindingsTable(page, into, 'source', may('write'))) : nothing}
     ${section('Settings', html`<div class="inside">${pairs({ 'Virtual host': x.vhost, Durable: x.durable,

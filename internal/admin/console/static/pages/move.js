@@ -42,10 +42,9 @@ export async function moveInBatches(path, body, { signal, progress }) {
 const reasons = { canceled: 'You canceled the move.', stalled: 'The source delivers no more messages, or the destination is full.' };
 
 /**
- * @param {unknown} page
  * @param {{ vhost?: string, name: string }} queue
  */
-export function moveMessages(page, { vhost = '/', name }) {
+export function moveMessages({ vhost = '/', name }) {
   const summary = (/** @type {Outcome} */ outcome, /** @type {string} */ to) => `Moved ${several(outcome.moved, 'message')} to "${to}".`;
   return ask({
     title: `Move messages from ${name}`, action: 'Move messages',

@@ -9,9 +9,10 @@ import { table } from '../table.js';
 import { bytes, change, count, exactly, lasting, none, rate, several } from '../text.js';
 import { loadActions } from './allowed.js';
 import { bind, bindingsTable } from './bindings.js';
-import { changeReplication, deletable, deleteQueue, messagesOf, moveCopies, moveMessages, purge } from './changes.js';
+import { changeReplication, deleteQueue, moveCopies, purge } from './changes.js';
 import { returnDeadLetters } from './deadletters.js';
 import { browse } from './messages.js';
+import { moveMessages } from './move.js';
 import { atLeast, durability } from './objects.js';
 import { publish } from './publish.js';
 import { ownerNotice, share, shareable, sharingSection } from './sharing.js';
@@ -58,12 +59,12 @@ function more({ object: o, queue, may }, page) {
   return menu('More', [
     ...(changeable ? topicChanges(page, o, may.allowed) : []),
     may.administer && shareable(o) && ['Share…', () => page.act(() => share(o))],
-    may.administer && ['Change replication…', () => changeReplication(page, o)],
-    may.administer && ['Move replicas…', () => moveCopies(page, o)],
-    may.move && o.kind === 'queue' && ['Move messages…', () => moveMessages(page, o)],
+    may.administer && ['Change replication…', () => changeReplication(o)],
+    may.administer && ['Move replicas…', () => moveCopies(o)],
+    may.move && o.kind === 'queue' && ['Move messages…', () => moveMessages(o)],
     may.move && o.kind === 'queue' && ['Return dead letters…', () => returnDeadLetters(o)],
-    may.purge && changeable && deletable(o) !== 0 && o.kind !== 'stream' && [`Delete ${messagesOf(o)}…`, () => purge(page, o), true],
-    may.delete && queue && [`Delete ${o.kind}…`, () => deleteQueue(page, o), true],
+    may.purge && changeable && o.kind !== 'stream' && ['Delete messages…', () => purge(o), true],
+    may.delete && queue && [`Delete ${o.kind}…`, () => deleteQueue(o), true],
     may.delete && changeable && formsOf(o.protocol) && ['Delete topic…', () => deleteTopic(o), true],
   ]);
 }
@@ -81,7 +82,7 @@ function overview(data, page, queue) {
     ${o.group_list?.length || o.kind === 'topic' ? groups(page, o) : nothing}
     ${o.stored_offsets ? storedOffsets(page, o.stored_offsets) : nothing}
     ${bindings ? section('Bindings', bindingsTable(page, bindings, 'source', may.bind),
-      may.bind ? html`<button type="button" @click=${() => bind(page, { vhost: o.vhost, destination: o.name })}>Bind to an exchange</button>` : nothing) : nothing}
+      may.bind ? html`<button type="button" @click=${() => bind({ vhost: o.vhost, destination: o.name })}>Bind to an exchange</button>` : nothing) : nothing}
     ${o.partition_list?.length > 1 || o.kind === 'topic' ? partitions(page, o, may.browse) : nothing}
     ${sharingSection(page, o, may.administer)}
     <div class="two">${copies(page, o)}${settings(o, queue)}</div>`;
