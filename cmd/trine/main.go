@@ -18,6 +18,7 @@ import (
 	"trine/internal/cli/definitions"
 	"trine/internal/cli/federation"
 	"trine/internal/cli/groups"
+	"trine/internal/cli/limits"
 	"trine/internal/cli/links"
 	"trine/internal/cli/messages"
 	"trine/internal/cli/mqtt"
@@ -86,7 +87,7 @@ func program() *cobra.Command {
 		{"Queues, topics and consumers:", []*cobra.Command{messages.Produce(), messages.Consume(),
 			queues.Queue(), queues.Exchange(), shovels.Shovel(), federation.Command(), topics.Topic(), groups.Group(),
 			transactions.Transaction(), brokers.Broker(), mqtt.Command(), cli.StreamCommand()}},
-		{"Access control and policies:", []*cobra.Command{access.User(), access.ACL(), access.VHost(), access.Policy(),
+		{"Access control and policies:", []*cobra.Command{access.User(), access.ACL(), access.VHost(), access.Policy(), limits.Command(),
 			clients.Audit()}},
 		{"Cluster operations:", []*cobra.Command{server.ServeCommand(version), server.SetupCommand(), server.ConfigCommand(), node, cli.ClusterCommand(),
 			server.SecretCommand(), definitions.Command(), cli.BackupCommand(), links.Command(), server.DevCommand(), drillCommand()}},

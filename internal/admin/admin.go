@@ -29,6 +29,7 @@ import (
 	"trine/internal/service/auth"
 	"trine/internal/service/counters"
 	"trine/internal/service/httpjson"
+	"trine/internal/service/limits"
 	"trine/internal/service/links"
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
@@ -63,6 +64,7 @@ type Admin struct {
 	historyPath string             // see SaveHistory
 	sites       *driver.Driver     // see ServeSites
 	tier        func() tier.Status // see SetTier
+	limits      *limits.Limiter    // see ServeLimits
 	audit       *auditlog.Store    // see ServeAudit
 	work        front.Work         // see SetWork
 
@@ -151,7 +153,7 @@ func (a *Admin) Begin(c front.Broker, g *auth.Gate, call auth.Call) {
 		links: a.links, sessions: login.NewSessions(g, c.Cluster(), a.log)}
 	s.health = health.NewChecker(health.Options{Core: c, Nodes: nodes, Links: a.links, Survey: s.survey, DiskSpace: a.room,
 		EventLoops: a.loops, Tier: a.tier, Backends: g.BackendStatuses, Scanner: a.scanner, DefaultPassword: g.ExposesDefaultPassword,
-		Subjects: &a.replicaSubjects, Certificates: a.certificates})
+		Subjects: &a.replicaSubjects, Certificates: a.certificates, Limits: a.limits})
 	s.survey.Messages.Account = a.bulk.Account
 	a.recordHistory(s.survey)
 	s.survey.SetShares(s.shared)

@@ -20,6 +20,7 @@ import (
 	"trine/internal/service/counters"
 	"trine/internal/service/definitions"
 	"trine/internal/service/httpjson"
+	"trine/internal/service/limits"
 	"trine/internal/service/links"
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
@@ -42,6 +43,7 @@ type Host struct {
 	Unflushed  func() int64                        // bytes that are written and not yet flushed
 	Activity   func() uint64                       // changes while clients of any protocol send or receive messages on this node
 	Gate       *auth.Gate                          // the users of all protocols
+	Limits     *limits.Limiter
 	Traffic    *counters.Meter
 	Budget     *socket.Budget
 	Outbound   *outbound.Policy   // for connections to other brokers

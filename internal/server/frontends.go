@@ -81,6 +81,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 	h.Links = links.NewManager(links.Options{Core: seam, Call: seam.Call, Policy: policy, Budget: s.budget,
 		Events: s.admin.Events(), Log: s.log})
 	s.host = h
+	s.serveLimits()
 	s.admin.ServeLinks(h.Links)
 	h.Closing(stopOAuth)
 	h.Closing(users.Close)

@@ -12,6 +12,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/replicas"
 	"trine/internal/service/auth"
+	"trine/internal/service/limits"
 	"trine/internal/service/links"
 	"trine/internal/service/monitor"
 	"trine/internal/service/tier"
@@ -34,7 +35,8 @@ type Options struct {
 	Scanner  Scanner // if nil, Core is asked about each stream, which is much slower
 
 	Certificates    func() []Certificate // nil without TLS
-	DefaultPassword func() bool          // see auth.Gate.ExposesDefaultPassword; nil if unknown
+	Limits          *limits.Limiter
+	DefaultPassword func() bool // see auth.Gate.ExposesDefaultPassword; nil if unknown
 
 	Subjects *replicas.Registry // may be nil
 }
@@ -61,6 +63,7 @@ type Checker struct {
 	scanner    Scanner
 
 	certificates    func() []Certificate
+	limits          *limits.Limiter
 	defaultPassword func() bool
 	subjects        *replicas.Registry
 
@@ -79,6 +82,7 @@ func NewChecker(o Options) *Checker {
 	c := &Checker{core: o.Core, nodes: o.Nodes, links: o.Links, diskSpace: o.DiskSpace, eventLoops: o.EventLoops,
 		survey: o.Survey, tier: o.Tier, backends: o.Backends, scanner: o.Scanner, defaultPassword: o.DefaultPassword, subjects: o.Subjects,
 		certificates: o.Certificates,
+		limits:       o.Limits,
 		initialSync:  initialSync{graceStart: uptime.Now(), synced: map[core.StreamID]bool{}}}
 	c.transfers.watch(c.core.Cluster())
 	c.parts.Ask, c.disks.Ask = c.askParts(url.Values{}), c.askParts(url.Values{"replicas": {"0"}})
@@ -203,7 +207,7 @@ func (c *Checker) assess(said *told, names, listUpTo int) (h *Report, all []Stre
 	h.addWaitingReplicas(cluster)
 	h.Warnings = append(h.Warnings, c.transfers.warnings()...)
 	h.Warnings = append(h.Warnings, setAsideWarnings(found, said)...)
-	for _, w := range c.survey.ProtocolWarnings() {
+	for _, w := range append(c.survey.ProtocolWarnings(), c.limits.Warnings()...) {
 		h.Warnings = append(h.Warnings, Warning{Kind: w.Kind, Text: w.Text})
 	}
 	h.addAdvertisedPorts(cluster, nodes)

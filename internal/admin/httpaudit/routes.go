@@ -103,6 +103,8 @@ var routes = []route{
 	{"PUT" + trine + "password", "user.set", ""},
 	{"PUT" + trine + "blocked-users/{name}", "user.block", ""},
 	{"DELETE" + trine + "blocked-users/{name}", "user.unblock", ""},
+	{"PATCH" + trine + "limits", "quota.alter", "?topics=name limits"},
+	{"PATCH" + trine + "kafka/quotas", "quota.alter", "?user=name limits"},
 	{"POST" + trine + "acls", "acl.create", "effect user=name host topic group transactional_id cluster literal operation producer consumer"},
 	{"DELETE" + trine + "acls", "acl.delete",
 		"?id ?effect ?user=name ?host ?resource_type ?topic ?group ?transactional_id ?cluster ?literal ?operation ?producer ?consumer"},

@@ -19,6 +19,7 @@ import (
 	"trine/internal/protocol/kafka/txn"
 	"trine/internal/service/auth"
 	"trine/internal/service/counters"
+	"trine/internal/service/limits"
 )
 
 // Config has the settings of a Front. Zero values select the defaults.
@@ -57,6 +58,7 @@ type Config struct {
 	Roster  *socket.Roster     // for referrals to the primary
 	Copying func(core.Copying) // applies the limits of the replication rate
 	Traffic *counters.Meter
+	Limits  *limits.Limiter
 	Work    front.Work
 	Log     *slog.Logger
 

@@ -70,7 +70,7 @@ func New(broker front.Broker, cfg Config) *Front {
 // connect creates the components, each after those that it uses.
 func (f *Front) connect(broker front.Broker) {
 	cfg := &f.cfg
-	node := &env.Node{Core: broker, Log: cfg.Log.With("front", Name), Traffic: cfg.Traffic, Events: cfg.Events,
+	node := &env.Node{Core: broker, Log: cfg.Log.With("front", Name), Traffic: cfg.Traffic, Events: cfg.Events, Limits: cfg.Limits,
 		Now: cfg.Now, Later: cfg.Later, NewID: cfg.NewID}
 	f.node = node
 	f.brokerSettings = settings.NewBrokerStore(node.ID(), cfg.staticSettings(), node.Log)

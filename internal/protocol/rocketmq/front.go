@@ -38,6 +38,7 @@ import (
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/service/counters"
+	"trine/internal/service/limits"
 	"trine/internal/service/monitor"
 	"trine/internal/util/memory"
 )
@@ -61,6 +62,7 @@ type Options struct {
 	Disk        func() (total, free int64) // the size of the data disk; optional
 	Unflushed   func() int64               // the bytes that are written but not flushed; optional
 	Account     *memory.Account            // nil if memory is not limited
+	Limits      *limits.Limiter            // optional
 	Traffic     *counters.Meter            // optional
 	Gate        *auth.Gate                 // the users of all protocols; nil allows every request
 	Nodes       *auth.Nodes                // for requests to other nodes; optional
@@ -110,7 +112,8 @@ func New(c front.Core, o Options) *Front {
 	o.setDefaults()
 	view := topology.NewView(c, o.Default, o.MessageMax)
 	view.HasBucket, view.Shares = o.HasBucket, sharing.Open(c, o.Log)
-	node := &env.Node{Core: c, View: view, Log: o.Log, Account: o.Account, Traffic: o.Traffic, Figures: stats.New(), Region: o.Region}
+	node := &env.Node{Core: c, View: view, Log: o.Log, Account: o.Account, Traffic: o.Traffic, Limits: o.Limits,
+		Figures: stats.New(), Region: o.Region}
 	f := &Front{Node: node, Available: availability.New(node), groups: groupconfig.NewStore(), reconciler: maintenance.NewReconciler(node)}
 	f.routes = nameserver.NewGroups(c, view, nameserver.Options{Cluster: o.Cluster, PortStep: o.PortStep, NoAuto: o.NoAuto})
 	f.nameServer = nameserver.New(f.routes, o.Names)

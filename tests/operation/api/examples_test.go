@@ -39,6 +39,8 @@ var examples = []example{
 	{"POST" + own + "acls", `{"effect":"deny","user":["app"],"topic":["logs"]}`, visible},
 	{"DELETE" + own + "acls?user=app&effect=deny", "", visible},
 	{"PUT" + own + "password", `{"current_password":"guest","password":"other"}`, planned},
+	{"PATCH" + own + "limits?topics=shop.*", `{"limits":{"max-partitions":10}}`, visible},
+	{"PATCH" + own + "kafka/quotas?user=app", `{"limits":{"producer_byte_rate":1000000}}`, visible},
 	{"PUT" + own + "blocked-users/intern", "", visible},
 	{"DELETE" + own + "blocked-users/intern", "", visible},
 	{"DELETE" + own + "mqtt/retained/message?topic=doors", "", visible},

@@ -164,6 +164,9 @@ func (s *Service) addPartitions(r *conn.Request, asked *kmsg.CreatePartitionsReq
 	}
 	r.Update(func(tx *front.Tx) error {
 		changes, err := s.Topics.PlanPartitions(s.Topics.Read(tx, asked.Topic), asked.Topic, int(asked.Count), assignment)
+		if err == nil {
+			err = s.Topics.ReservePartitions(tx, asked.Topic, len(changes)-1)
+		}
 		tx.Apply(changes...)
 		return err
 	}, done)

@@ -36,6 +36,7 @@ type Conn struct {
 	stopping   bool      // the node closes it once its batches have been answered
 	closed     bool
 	onClose    func(byBroker bool)
+	uncount    func() // set once the connection counts toward the limit of its user
 
 	scratch  []byte             // see Request.Scratch
 	response memory.Reservation // for the records of the one fetch in progress
@@ -229,6 +230,9 @@ func (c *Conn) closeIfIdle() {
 // Closed implements socket.Conn.
 func (c *Conn) Closed(core.Now, error) {
 	c.closed = true
+	if c.uncount != nil {
+		c.uncount()
+	}
 	c.server.notified.remove(c)
 	c.response.Release()
 	c.finishAudit(nil)

@@ -140,6 +140,9 @@ func (c *Conn) enqueue(now core.Time, frame []byte) error {
 		c.clientID = strings.Clone(r.ClientID)
 	}
 	if c.session.Admitted() {
+		if err := c.countConnection(); err != nil {
+			return err
+		}
 		c.w.Ready()
 	}
 	c.needsQuorum = c.needsQuorum || r.api.Flags&Coordinated != 0

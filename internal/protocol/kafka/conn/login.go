@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"trine/internal/core"
+	"trine/internal/front/events"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/kafka/sasl"
 )
@@ -80,6 +81,11 @@ func (c *Conn) receiveBareToken(token []byte) {
 func (c *Conn) finishLoginStep(now core.Time, r *Request, resp kmsg.Response, err error) {
 	if err == nil {
 		if c.session.Admitted() {
+			if err := c.countConnection(); err != nil {
+				c.rejected, c.waiting = true, nil
+				c.resumeAt(now+failureDelay, func() { c.w.End(err) })
+				return
+			}
 			c.w.Ready()
 		}
 		if r != nil {
@@ -103,4 +109,20 @@ func (c *Conn) finishLoginStep(now core.Time, r *Request, resp kmsg.Response, er
 func (c *Conn) recordFailedLogin(err error) {
 	user, cause := c.session.Tried()
 	socket.RefuseLogin(c.w, user, cmp.Or(cause, err))
+}
+
+// countConnection applies the connection limit of a local user, once. As with Kafka's max.connections, the connection is
+// then closed without a response, because clients do not retry a failed login.
+func (c *Conn) countConnection() (err error) {
+	who := &c.session.Who
+	if c.uncount != nil || who.User == "" || who.Token != nil || who.Identity != nil {
+		return nil
+	}
+	if _, local := c.w.(localWire); local {
+		return nil
+	}
+	if c.uncount, err = c.server.node.Limits.Connect(who.User); err != nil {
+		socket.Refuse(c.w, events.Refusal{User: who.User, Asked: "connect", Text: err.Error()})
+	}
+	return err
 }

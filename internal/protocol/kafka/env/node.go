@@ -8,6 +8,7 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/events"
 	"trine/internal/service/counters"
+	"trine/internal/service/limits"
 )
 
 // The names of the listeners in core.NodeInfo.Addresses. Additional listeners are named "kafka/NAME".
@@ -37,6 +38,7 @@ type Node struct {
 	Log     *slog.Logger
 	Traffic *counters.Meter // may be nil
 	Events  *events.Events  // likewise
+	Limits  *limits.Limiter // likewise
 
 	Now   func() core.Now
 	Later func(at core.Time, do func()) // calls do on another goroutine, at that time or soon after

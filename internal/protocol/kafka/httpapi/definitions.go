@@ -176,20 +176,9 @@ func (d Definitions) quotas(r definitions.Request, _ *operation.Steps) (items []
 		current[q.Name()] = limitsOf(&q)
 	}
 	replace := func(q *quota.Quota) error {
-		name, action := q.Name(), operation.Update
-		if current[name] == nil {
-			action = operation.Create
-		} else if len(q.Limits) == 0 {
-			action = operation.Delete
-		}
-		item := newItem(action, "quota", name, func(tx *front.Tx) error {
-			changes, err := d.Quotas.Replace(q)
-			tx.Apply(changes...)
-			return err
-		})
-		recordSettings(item, current[name], limitsOf(q))
+		item, err := d.replaceQuota(q, current[q.Name()])
 		items = append(items, item)
-		return item.Preview(d.Node.Cluster())
+		return err
 	}
 	names, err := definitions.EachNamed(r, quotaSection, (*quota.Quota).Name, replace)
 	for _, q := range all {

@@ -53,6 +53,9 @@ func Routes(o *Operations, gate *auth.Gate) []httpjson.Route {
 		httpjson.Change(spec("POST", "Create a Kafka topic", http.StatusCreated), h.create),
 		httpjson.Change(spec("PATCH", "Change a Kafka topic's settings, partitions or replication factor", 0), h.alter),
 		httpjson.Change(spec("DELETE", "Delete a Kafka topic and its messages", 0), h.delete),
+		httpjson.Read(httpjson.Spec{Pattern: "GET kafka/quotas", Access: httpjson.Administrator, Summary: "List Kafka's quotas"}, h.listQuotas),
+		httpjson.Change(httpjson.Spec{Pattern: "PATCH kafka/quotas", Access: httpjson.Administrator, Summary: "Change a user's Kafka quotas"},
+			h.alterQuota),
 	}
 }
 

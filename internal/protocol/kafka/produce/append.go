@@ -52,6 +52,10 @@ func (p *request) prepare(b *batch) int16 {
 	if p.acks == 0 && b.stream.Role != core.RoleOwn {
 		return errcode.NotEnoughReplicas
 	}
+	if err := p.service.Node.Limits.CheckWrite(b.stream.ID); err != nil {
+		b.noMemory, b.message = true, err.Error()
+		return errcode.NotEnoughReplicas // every client retries it, and knows that the batch was not stored
+	}
 	h, err := record.Parse(b.data)
 	if err != nil {
 		return errcode.None

@@ -179,7 +179,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 		Dir: h.Data, Disk: h.Disk, Listeners: listeners, Advertised: advertised, NearestCopy: c.NearestCopy,
 		RequestBytesMax: h.RequestMax, LoginMax: core.Time(c.LoginMaxMs) * core.Millisecond, Principals: rules.principals,
 		Groups: rules.groups, Transactions: rules.transactions, Balance: rules.balance, Topics: rules.topics, Rates: rules.rates,
-		Copying: h.Copying, Traffic: h.Traffic, Work: h.Work, Roster: h.HTTP.Roster(), Events: h.HTTP.Events(),
+		Copying: h.Copying, Traffic: h.Traffic, Limits: h.Limits, Work: h.Work, Roster: h.HTTP.Roster(), Events: h.HTTP.Events(),
 		HasBucket: h.Tier.Configured()})
 	h.Closing(k.Close)
 	links := migration.New(migration.Options{Core: h.Core, Topics: k.Topics(), Groups: k.Monitor(), Links: h.Links, ClusterID: h.ClusterID, Log: h.Log})

@@ -56,6 +56,9 @@ func (m *Manager) PlanPartitions(t *Topic, name string, count int, assignment []
 		return nil, errcode.Errorf(errcode.InvalidReplicaAssignment,
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", count-current, len(assignment))
 	}
+	if err := m.ReservePartitions(nil, name, count-current); err != nil {
+		return nil, err
+	}
 	factor, explicit := m.defaultReplicas(), false
 	for _, p := range t.Partitions {
 		if s := p.Stream.Load(); s != nil {

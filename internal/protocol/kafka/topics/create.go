@@ -9,6 +9,7 @@ import (
 	"trine/internal/protocol/kafka/errcode"
 	"trine/internal/protocol/kafka/interop"
 	"trine/internal/protocol/kafka/settings"
+	"trine/internal/service/limits"
 )
 
 // UseDefault selects the broker's default number of partitions or replication factor in a NewTopic.
@@ -54,8 +55,19 @@ func (m *Manager) Validate(n NewTopic) (*Creation, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := m.ReservePartitions(nil, n.Name, c.Partitions); err != nil {
+		return nil, err
+	}
 	m.applyMinimum(c)
 	return c, m.checkMinZones(&c.settings, nil, c.Replicas)
+}
+
+// ReservePartitions is limits.ReservePartitions with Kafka's error.
+func (m *Manager) ReservePartitions(tx *front.Tx, topic string, count int) error {
+	if err := limits.ReservePartitions(tx, m.node.Core, StreamName(topic, 0), count); err != nil {
+		return errcode.Errorf(errcode.PolicyViolation, "%v", err)
+	}
+	return nil
 }
 
 // Create creates a topic with all its partitions, or nothing. It calls done on the event loop. If a concurrent request has
@@ -73,6 +85,9 @@ func (m *Manager) PlanCreation(tx *front.Tx, n NewTopic) (*Creation, error) {
 	m.Read(tx, n.Name)
 	m.lockName(tx, n.Name)
 	c, err := m.Validate(n)
+	if err == nil {
+		err = m.ReservePartitions(tx, n.Name, c.Partitions)
+	}
 	if err == nil {
 		m.planCreation(tx, c)
 	}

@@ -77,6 +77,7 @@ func NewBroker(c front.Core, o Options) *Broker {
 	b := &Broker{core: c, opts: o, view: topology.NewView(), log: o.Log, decodeSlots: make(chan struct{}, 4),
 		usage: newUsageTracker(c), returning: socket.Returning{RefuseFor: refuseReturningFor}}
 	b.flow = flow.NewNode(c, b.view, o.Budget.Account(), o.Log)
+	b.flow.Limits = o.Limits
 	b.login = login.Service{Gate: o.Gate, From: o.LoginFrom, Cluster: c.Cluster(), Log: o.Log}
 	b.reconciler = b.newReconciler()
 	b.collector = collector{broker: b, hosts: map[string][]func(error){}}

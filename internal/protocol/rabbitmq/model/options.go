@@ -14,6 +14,7 @@ import (
 	"trine/internal/protocol/rabbitmq/message"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/counters"
+	"trine/internal/service/limits"
 )
 
 // SendTimeout replaces the heartbeat timeout for a client with so much unread output that the node has stopped reading
@@ -45,6 +46,7 @@ type Options struct {
 	Clock      func() core.Now // default is the system clock
 	Budget     *socket.Budget  // the node's memory budget; the default is a separate one
 	Traffic    *counters.Meter // optional
+	Limits     *limits.Limiter // optional
 	Log        *slog.Logger
 
 	Timestamps message.TimestampInterceptor

@@ -11,13 +11,14 @@ import (
 	"trine/internal/protocol/rabbitmq/apijson"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/service/auth"
+	"trine/internal/service/limits"
 	"trine/internal/service/operation"
 )
 
 // The limits that users and virtual hosts may have.
 var (
 	UserLimits  = []string{auth.ConnectionsMax, auth.ChannelsMax}
-	VHostLimits = []string{topology.ConnectionsMax, topology.QueuesMax}
+	VHostLimits = []string{topology.ConnectionsMax, topology.QueuesMax, limits.MaxBytes}
 )
 
 // LimitsComponent is the component of the runtime parameter that is another name for a virtual host's limits.
@@ -36,7 +37,7 @@ func (l Limits) Subject() operation.Change {
 
 // NoLimits returns the request that removes all limits of a virtual host.
 func NoLimits(vhost string) Limits {
-	return Limits{vhost, map[string]*int{topology.ConnectionsMax: nil, topology.QueuesMax: nil}}
+	return Limits{vhost, map[string]*int{topology.ConnectionsMax: nil, topology.QueuesMax: nil, limits.MaxBytes: nil}}
 }
 
 // DecodeLimits reads the value of a vhost-limits parameter. With replace, the request removes the limits that it omits.
@@ -96,10 +97,15 @@ func changeLimits(e Entry, mode Mode, before map[string]int, values map[string]*
 }
 
 // SetLimits changes limits of virtual hosts.
-func SetLimits(s *Session, mode Mode, limits ...Limits) (*Op, error) {
-	return transact(s, limits, accessBatch, func(t *txn, l Limits) error {
+func SetLimits(s *Session, mode Mode, all ...Limits) (*Op, error) {
+	return transact(s, all, accessBatch, func(t *txn, l Limits) error {
 		if !t.hasVHost(l.VHost) {
 			return s.noVHost(l.VHost)
+		}
+		if l.Values[limits.MaxBytes] != nil {
+			if err := limits.CheckVersion(s.Cluster(), limits.MaxBytes); err != nil {
+				return err
+			}
 		}
 		h, _ := s.Front.View().Host(l.VHost)
 		_, c, err := changeLimits(l, mode, h.Limits, l.Values)

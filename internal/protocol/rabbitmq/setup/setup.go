@@ -243,6 +243,7 @@ type services struct {
 // front makes the front end, with its HTTP API.
 func (c *Settings) front(h *protocol.Host, parsed *options) (*amqp091.Front, *services, error) {
 	o := parsed.amqp
+	o.Limits = h.Limits
 	o.Gate, o.LoginFrom, o.Log, o.Traffic = h.Gate, acl.From(c.LoginFrom), h.Log, h.Traffic
 	o.ClusterID, o.Budget, o.Audit, o.Clock = h.ClusterID, h.Budget, h.HTTP.Events().Audit(), h.Clock
 	a := amqp091.New(h.Core, o)

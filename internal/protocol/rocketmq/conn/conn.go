@@ -44,6 +44,8 @@ type Conn struct {
 	ID     uint64 // higher for newer connections
 	Broker string // the broker for requests that specify none
 
+	uncount func() // set once the connection counts toward the limit of its user
+
 	server   *Server
 	handler  remoting.Server
 	port     Port
@@ -100,6 +102,12 @@ func (c *Conn) Admit(permission request.Permission, rule *remoting.AuditRule, ru
 	if !c.May && !c.server.ACL.Admit(&c.guard, &c.Conn, permission, rule) {
 		return false
 	}
+	if err := c.countConnection(); err != nil {
+		socket.Refuse(c.W, events.Refusal{Asked: "connection", Text: err.Error()})
+		c.Fail(wire.ServiceNotAvailable, err.Error())
+		c.W.End(nil)
+		return false
+	}
 	c.May = true
 	if c.Stranger {
 		c.requireLogin(false)
@@ -114,6 +122,14 @@ func (c *Conn) Admit(permission request.Permission, rule *remoting.AuditRule, ru
 		return false
 	}
 	return true
+}
+
+// countConnection applies the connection limit of the first user that sends a request.
+func (c *Conn) countConnection() (err error) {
+	if _, hasSocket := c.W.(socket.Thrifty); c.uncount == nil && hasSocket && c.User() != "" {
+		c.uncount, err = c.server.Node.Limits.Connect(c.User())
+	}
+	return err
 }
 
 // User returns the authenticated sender of the last request, or "" if it had no username.
@@ -147,6 +163,9 @@ func (c *Conn) Release(reserved *memory.Reservation) {
 // Close cancels the timers and releases the memory of a connection that has ended.
 func (c *Conn) Close() {
 	c.Over()
+	if c.uncount != nil {
+		c.uncount()
+	}
 	for reserved := range c.owned {
 		c.Release(reserved)
 	}

@@ -10,6 +10,7 @@ import (
 	"trine/internal/protocol/rocketmq/stats"
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/service/counters"
+	"trine/internal/service/limits"
 	"trine/internal/util/memory"
 )
 
@@ -20,6 +21,7 @@ type Node struct {
 	Log     *slog.Logger
 	Account *memory.Account // nil if memory is not limited
 	Traffic *counters.Meter // may be nil
+	Limits  *limits.Limiter // may be nil
 	Figures *stats.Figures  // the statistics that RocketMQ's tools show
 	Region  string          // the value of MSG_REGION in responses
 

@@ -11,8 +11,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"trine/internal/core"
+	"trine/internal/front/events"
 	"trine/internal/front/socket"
-	"trine/internal/protocol/rocketmq/proxy/v2"
+	v2 "trine/internal/protocol/rocketmq/proxy/v2"
 )
 
 // Limits of a connection on which no call has been authenticated yet.
@@ -43,11 +44,15 @@ func (s *Server) screen(ctx context.Context, _ *tap.Info) (context.Context, erro
 	}
 	c, refused := s.caller(ctx)
 	if refused == nil {
-		l.authenticate()
-	} else if l.refusedCalls++; l.refusedCalls > refusedCallsMax {
+		refused = l.authenticate(c.user)
+	}
+	if refused == nil {
+		return context.WithValue(ctx, loginKey{}, authentication{client: c}), nil
+	}
+	if l.refusedCalls++; l.refusedCalls > refusedCallsMax {
 		return ctx, grpcstatus.Error(refusalCode(refused), refused.Message)
 	}
-	return context.WithValue(ctx, loginKey{}, authentication{c, refused}), nil
+	return context.WithValue(ctx, loginKey{}, authentication{refused: refused}), nil
 }
 
 // refusalCode returns the gRPC code for a status by which caller refused a call.
@@ -61,12 +66,20 @@ func refusalCode(refused *v2.Status) grpccodes.Code {
 	return grpccodes.Unauthenticated
 }
 
-// authenticate lifts the limits of a connection without a login.
-func (l *link) authenticate() {
+// authenticate lifts the limits of a connection without a login, unless its user has too many connections.
+func (l *link) authenticate(user string) *v2.Status {
 	l.wire.Lock()
 	defer l.wire.Unlock()
+	if user != "" && l.activity.closedAt.Load() == 0 {
+		var err error
+		if l.uncount, err = l.s.o.Limits.Connect(user); err != nil {
+			socket.Refuse(l.wire, events.Refusal{Asked: "connection", Text: err.Error()})
+			return status(v2.Code_TOO_MANY_REQUESTS, err.Error())
+		}
+	}
 	l.authenticated.Store(true)
 	l.wire.Ready()
+	return nil
 }
 
 // service returns the protocol's service with every method behind serve. All are registered as streams, which

@@ -41,6 +41,7 @@ type link struct {
 	has      int       // of these, how many have arrived
 
 	redirected bool
+	uncount    func() // set once the connection counts toward the limit of its user
 
 	mu    sync.Mutex
 	last  *client // whose calls came by it last
@@ -125,7 +126,12 @@ func (l *link) Feed(core.Now, []byte) error { return nil }
 func (l *link) Drained(core.Now)            {}
 
 // Closed records the end of the connection.
-func (l *link) Closed(now core.Now, _ error) { l.activity.closedAt.Store(int64(now.Mono)) }
+func (l *link) Closed(now core.Now, _ error) {
+	l.activity.closedAt.Store(int64(now.Mono))
+	if l.uncount != nil {
+		l.uncount()
+	}
+}
 
 // Tell tells operators of the client.
 func (l *link) Tell(one *socket.Client) {

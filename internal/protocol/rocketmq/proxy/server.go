@@ -17,8 +17,9 @@ import (
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rocketmq/gateway"
 	"trine/internal/protocol/rocketmq/interop"
-	"trine/internal/protocol/rocketmq/proxy/v2"
+	v2 "trine/internal/protocol/rocketmq/proxy/v2"
 	"trine/internal/service/auth"
+	"trine/internal/service/limits"
 )
 
 // Name is the listeners' name, in logs and for operators.
@@ -34,6 +35,7 @@ type Options struct {
 	Log    *slog.Logger
 	Events *events.Events
 	Roster *socket.Roster
+	Limits *limits.Limiter // may be nil
 
 	Proxies socket.Proxies // senders of PROXY protocol headers
 

@@ -190,6 +190,7 @@ func (c *Settings) Serve(h *protocol.Host) error {
 	nodes := auth.NewNodes(h.Core.Cluster(), h.Call)
 	h.Closing(nodes.Close)
 	f := rocketmq.New(h.Core, rocketmq.Options{Names: names, Settings: settings, Gate: h.Gate, Nodes: nodes, Log: h.Log,
+		Limits:  h.Limits,
 		Traffic: h.Traffic, Disk: h.Disk, Unflushed: h.Unflushed, Account: h.Budget.Account(), LiteBytes: h.MemoryMax / liteShare,
 		HasBucket: h.Tier.Configured(), Configured: c.configured(), Cluster: c.Settings.Flat()[settingClusterName]})
 	h.HTTP.Tell(f.Survey())
@@ -223,7 +224,7 @@ func (c *Settings) serveGRPC(f *rocketmq.Front, h *protocol.Host) error {
 		h.Log.Warn("failed to listen for RocketMQ gRPC clients; set --rocketmq-grpc to another address or to off", "err", err)
 		return nil
 	}
-	s, err := proxy.Serve(f.Gateway, l, proxy.Options{Gate: h.Gate, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work,
+	s, err := proxy.Serve(f.Gateway, l, proxy.Options{Limits: h.Limits, Gate: h.Gate, TLS: h.ClientTLS, Budget: h.Budget, Work: h.Work,
 		RequireTLS: c.RequiresTLS(), DisableTLS: c.setting(settingMode) == modeDisabled,
 		Clock: h.Clock, Log: h.Log, Events: h.HTTP.Events(), Roster: h.HTTP.Roster(), Proxies: h.Proxies})
 	if err != nil {

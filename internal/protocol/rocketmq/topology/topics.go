@@ -13,6 +13,7 @@ import (
 	"trine/internal/front/reconcile"
 	"trine/internal/protocol/rocketmq/interop"
 	"trine/internal/protocol/rocketmq/wire"
+	"trine/internal/service/limits"
 )
 
 // Names of topics that brokers themselves use.
@@ -219,6 +220,11 @@ func (v *View) topicPuts(tx *front.Tx, c *Change, next *uint32) ([]core.Change, 
 			return nil, err
 		}
 		puts = append(puts, defines...)
+	}
+	if len(puts) > 0 {
+		if err := limits.ReservePartitions(tx, v.core, puts[0].Define.Name, len(puts)); err != nil {
+			return nil, err
+		}
 	}
 	after := wire.Encode(&d)
 	if expect != core.NoRevision && string(after) == string(before) {

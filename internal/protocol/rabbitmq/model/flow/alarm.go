@@ -6,12 +6,14 @@ import (
 	"trine/internal/core"
 	"trine/internal/front/socket"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/limits"
 )
 
 // alarm tracks why a connection is blocked, or why its socket is not read.
 type alarm struct {
 	disks     []core.NodeID                    // full disks that it has published to
 	backlogs  []core.StreamID                  // queues that it has published to, and that are low on memory
+	limited   []core.StreamID                  // queues that it has published to, and whose virtual host is at its limit
 	growth    map[core.StreamID]*backlogGrowth // of queues that are low on memory, whether or not they block it
 	parked    map[core.StreamID]*parkedQueue
 	uncharged int // parked records that are not charged to the memory account
@@ -45,6 +47,18 @@ func (c *Conn) checkQueueDisk(now core.Time, q *topology.Queue, full []core.Node
 	return true
 }
 
+// checkLimit reports whether a queue's virtual host stores as many bytes as it may, and blocks the connection if so.
+func (c *Conn) checkLimit(now core.Time, q *topology.Queue) bool {
+	if c.node.Limits.CheckWrite(q.Stream.ID) == nil {
+		return false
+	}
+	if !slices.Contains(c.alarm.limited, q.Stream.ID) {
+		c.alarm.limited = append(c.alarm.limited, q.Stream.ID)
+	}
+	c.raiseAlarm(now)
+	return true
+}
+
 // checkClusterDisks blocks a publishing connection if every disk is full.
 func (c *Conn) checkClusterDisks(now core.Time) {
 	if !c.alarm.allFull && c.node.fullDisksAt(now).all {
@@ -68,6 +82,8 @@ func (c *Conn) reportAlarm() {
 		reason = "low on memory"
 	case len(a.disks) > 0 || a.allFull:
 		reason = "low on disk"
+	case len(a.limited) > 0:
+		reason = "the virtual host has reached its limit " + limits.MaxBytes
 	}
 	if blocked := reason != ""; blocked != a.blocked && c.client.ReportBlocked(reason) {
 		a.blocked = blocked
@@ -84,10 +100,11 @@ func (c *Conn) checkAlarms(now core.Time) {
 		full := c.node.fullDisksAt(now)
 		a.recheckAt, a.allFull = 0, a.allFull && full.all
 		a.disks = slices.DeleteFunc(a.disks, func(n core.NodeID) bool { return !slices.Contains(full.nodes, n) })
+		a.limited = slices.DeleteFunc(a.limited, func(id core.StreamID) bool { return c.node.Limits.CheckWrite(id) == nil })
 		c.recheckBacklogs(now, full)
 		c.releaseParked()
 		c.updateHold()
-		if len(a.disks) > 0 || a.allFull || len(a.backlogs) > 0 || len(a.growth) > 0 {
+		if len(a.disks) > 0 || a.allFull || len(a.backlogs) > 0 || len(a.growth) > 0 || len(a.limited) > 0 {
 			a.recheckAt = now + diskCheckInterval
 		}
 	}

@@ -7,14 +7,16 @@ import (
 	"trine/internal/protocol/rabbitmq/model/batch"
 	"trine/internal/protocol/rabbitmq/topology"
 	"trine/internal/protocol/rabbitmq/wire"
+	"trine/internal/service/limits"
 )
 
 // The reasons for which a message is refused.
 var (
-	ErrNoReplica   = core.Fail("publish", core.Unavailable, "the queue's node is down")
-	ErrQueueDown   = core.Fail("publish", core.Unavailable, "too many messages are waiting for a queue that is down")
-	ErrDiskFull    = core.Fail("publish", core.Full, "the queue's disk is full")
-	ErrBacklogFull = core.Fail("publish", core.Full, "a replica of the queue has no memory for a larger backlog")
+	ErrNoReplica    = core.Fail("publish", core.Unavailable, "the queue's node is down")
+	ErrQueueDown    = core.Fail("publish", core.Unavailable, "too many messages are waiting for a queue that is down")
+	ErrDiskFull     = core.Fail("publish", core.Full, "the queue's disk is full")
+	ErrLimitReached = core.Fail("publish", core.Full, "the virtual host has reached its limit "+limits.MaxBytes)
+	ErrBacklogFull  = core.Fail("publish", core.Full, "a replica of the queue has no memory for a larger backlog")
 )
 
 // Client is the connection that a Conn controls.
@@ -82,6 +84,9 @@ func (c *Conn) checkQueue(now core.Time, q *topology.Queue) error {
 	if c.checkQueueDisk(now, q, shortages.nodes) {
 		return ErrDiskFull
 	}
+	if c.checkLimit(now, q) {
+		return ErrLimitReached
+	}
 	low, full := shortages.backlogState(q.Stream.ID)
 	blocks := full && q.Stream.Queue != nil
 	if low && q.Stream.Queue != nil && !c.client.HasConsumers() {
@@ -131,6 +136,8 @@ func (c *Conn) CheckAppend(now core.Time, q *topology.Queue) error {
 		return ErrQueueDown
 	case c.checkQueueDisk(now, q, c.node.fullDisksAt(now).nodes):
 		return ErrDiskFull
+	case c.node.Limits.CheckWrite(q.Stream.ID) != nil:
+		return ErrLimitReached
 	}
 	return nil
 }

@@ -8,11 +8,14 @@ import (
 	"trine/internal/core"
 	"trine/internal/front"
 	"trine/internal/protocol/rabbitmq/topology"
+	"trine/internal/service/limits"
 	"trine/internal/util/memory"
 )
 
 // Node is the state that all connections of a node share. It is safe for concurrent use.
 type Node struct {
+	Limits *limits.Limiter // optional; set it before the first connection
+
 	core      front.Core
 	view      *topology.View
 	account   *memory.Account
@@ -90,8 +93,12 @@ func (d *fullDisks) backlogState(id core.StreamID) (low, full bool) {
 // DisksFull reports whether every live node is low on disk space.
 func (n *Node) DisksFull(now core.Time) bool { return n.fullDisksAt(now).all }
 
-// OutOfSpace reports whether a queue rejects messages because disks are full, or because its backlog fills the memory.
+// OutOfSpace reports whether a queue rejects messages because disks are full, its backlog fills the memory, or its virtual host is at
+// its limit.
 func (n *Node) OutOfSpace(q *topology.Queue, now core.Time) bool {
+	if n.Limits.CheckWrite(q.Stream.ID) != nil {
+		return true
+	}
 	d := n.fullDisksAt(now)
 	if _, full := d.backlogState(q.Stream.ID); full || len(d.nodes) == 0 {
 		return full

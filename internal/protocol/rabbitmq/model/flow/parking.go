@@ -46,7 +46,7 @@ func (c *Conn) park(q *topology.Queue, r core.Record, cause error) {
 	}
 	// Parked records have no time limit, so they leave half of the memory to queues that are failing over.
 	fits := p.bytes+size <= parkedBytesMax && account.Available(memory.Retries)-size >= account.Limit(memory.Retries)/2
-	if fits && cause == ErrBacklogFull && !c.Parked() {
+	if fits && (cause == ErrBacklogFull || cause == ErrLimitReached && c.client.HasConsumers()) && !c.Parked() {
 		account.Add(memory.Retries, size)
 		r = message.Detach(r)
 		p.charged++
@@ -63,7 +63,7 @@ func (c *Conn) releaseParked() {
 	a := &c.alarm
 	for id, p := range a.parked {
 		if s := c.node.core.Streams().Lookup(p.queue.Stream.Name); s != nil && s.ID == id {
-			if len(a.disks) > 0 || slices.Contains(a.backlogs, id) {
+			if len(a.disks) > 0 || slices.Contains(a.backlogs, id) || slices.Contains(a.limited, id) {
 				continue
 			}
 			for i := range p.records {

@@ -1,0 +1,2 @@
+// Package limits implements trine limit, which manages the limits of users, virtual hosts and topic prefixes.
+package limits
