@@ -29,6 +29,7 @@ func DoctorCommand() *cobra.Command {
 	var from source
 	var asking remote.Client
 	var asJSON, all bool
+	var bundle string
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Diagnose problems with a node's configuration and host",
@@ -68,6 +69,9 @@ func DoctorCommand() *cobra.Command {
 			} else {
 				doctor.Print(cmd.OutOrStdout(), found, all)
 			}
+			if err == nil && bundle != "" {
+				err = writeBundle(bundle, now.patient(&asking).HTTP, found)
+			}
 			if err != nil {
 				return err
 			}
@@ -78,6 +82,7 @@ func DoctorCommand() *cobra.Command {
 	from.flags(cmd)
 	asking.LoginFlags(cmd)
 	cmd.Flags().BoolVar(&asJSON, "json", false, "output all checks as JSON")
+	cmd.Flags().StringVar(&bundle, "bundle", "", "ZIP file for the status, events, settings, metrics and profiles of all nodes, without secrets")
 	cmd.Flags().BoolVar(&all, "all", false, "also list the checks that passed")
 	return cmd
 }

@@ -82,6 +82,7 @@ func (s *server) serveProtocols(l *live, memory *limits, forClients *tls.Config)
 		Events: s.admin.Events(), Log: s.log})
 	s.host = h
 	s.serveLimits()
+	s.admin.ServeDiagnostics(c.publicValues())
 	s.admin.ServeLinks(h.Links)
 	h.Closing(stopOAuth)
 	h.Closing(users.Close)

@@ -222,7 +222,7 @@ func compare(plan operation.Plan, before, after state) error {
 
 // mentions reports whether a fact is about an object that a change names, as its subject or in quotes in its text.
 func mentions(fact string, c operation.Change) bool {
-	names := []string{c.Name, path.Base(c.Name)}
+	names := []string{c.Name, path.Base(c.Name), strings.Replace(c.Name, "=", `":"`, 1)} // the last is for a quota's entity
 	for _, m := range regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(c.Text, -1) {
 		names = append(names, m[1])
 	}
