@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	amqp10 "github.com/Azure/go-amqp"
 	paho "github.com/eclipse/paho.mqtt.golang"
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,7 +37,7 @@ func TestMessagesBacklogsAndClientsAreShownAsTheyAre(t *testing.T) {
 
 	ch := channel(t, c)
 	nodes.Check(t, ch.Confirm(false))
-	fillDeadLetterQueue(t, ch, "inspect.dead")
+	fillDeadLetterQueue(t, c, ch, "inspect.dead")
 	nodes.Must(ch.QueueDeclare("inspect.stream", true, false, false, false, amqp.Table{"x-queue-type": "stream"}))(t)
 	publishConfirmed(t, ch, "inspect.stream", "one", "two")
 	holdMQTTMessages(t, c, 30)
@@ -49,7 +50,7 @@ func TestOneCommandReturnsDeadLetters(t *testing.T) {
 	c := sharedCluster(t)
 	ch := channel(t, c)
 	nodes.Check(t, ch.Confirm(false))
-	fillDeadLetterQueue(t, ch, "command.dead")
+	fillDeadLetterQueue(t, c, ch, "command.dead")
 	out, err := nodes.Trine("queue", "move", "command.dead", "--to-origin", "--http", c.Address(1, "http"))
 	for _, want := range []string{"moved 3 messages", "1 message (not a dead letter)", `"command.dead.deleted" does not exist`, `"command.dead.full" is full`} {
 		if err == nil || !strings.Contains(out, want) {
@@ -69,7 +70,7 @@ func publishConfirmed(t *testing.T, ch *amqp.Channel, queue string, bodies ...st
 }
 
 // fillDeadLetterQueue gives a queue three dead letters that can be returned, behind three messages that cannot.
-func fillDeadLetterQueue(t *testing.T, ch *amqp.Channel, dead string) {
+func fillDeadLetterQueue(t *testing.T, c *nodes.Cluster, ch *amqp.Channel, dead string) {
 	t.Helper()
 	nodes.Must(ch.QueueDeclare(dead, true, false, false, false, nil))(t)
 	publishConfirmed(t, ch, dead, "plain")
@@ -80,7 +81,14 @@ func fillDeadLetterQueue(t *testing.T, ch *amqp.Channel, dead string) {
 			arguments["x-max-length"] = 1
 		}
 		nodes.Must(ch.QueueDeclare(queue, true, false, false, false, arguments))(t)
-		publishConfirmed(t, ch, queue, origin)
+		if origin == "b" { // its history is stored in annotations instead of headers
+			conn := nodes.Must(amqp10.Dial(t.Context(), "amqp://guest:guest@"+c.Hosts[0], nil))(t)
+			sender := nodes.Must(nodes.Must(conn.NewSession(t.Context(), nil))(t).NewSender(t.Context(), "/queues/"+queue, nil))(t)
+			nodes.Check(t, sender.Send(t.Context(), amqp10.NewMessage([]byte(origin)), nil))
+			conn.Close()
+		} else {
+			publishConfirmed(t, ch, queue, origin)
+		}
 		d, _, err := ch.Get(queue, false)
 		nodes.Check(t, err)
 		nodes.Check(t, d.Reject(false))
