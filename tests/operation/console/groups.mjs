@@ -109,7 +109,7 @@ await run(page, {
   async 'a half message is aborted'() {
     await go(page, '#/transactions');
     await button(`Abort ${process.env.HALF_MESSAGE}`).click();
-    await dialog.getByText('TRANS_CHECK_MAX_TIME_TOPIC').waitFor();
+    await dialog.locator('.plan').getByText('TRANS_CHECK_MAX_TIME_TOPIC').waitFor();
     await submit('Abort transaction');
     await main.getByText('No open transactions.').waitFor();
   },
