@@ -72,6 +72,7 @@ type Provider struct {
 	backend    *url.URL // the Node.js process; clients reach it through ServeHTTP
 	outage     atomic.Int32
 	keyFetches atomic.Int64
+	revoked    atomic.Int64
 
 	mu             sync.Mutex
 	keys           []key // the first one signs
@@ -135,12 +136,20 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	proxy := httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(p.backend)
 		r.SetXForwarded()
+	}, ModifyResponse: func(r *http.Response) error {
+		if r.Header.Get("X-Revoked") != "" {
+			p.revoked.Add(1)
+		}
+		return nil
 	}}
 	proxy.ServeHTTP(w, r)
 }
 
 // SetOutage starts or ends an outage.
 func (p *Provider) SetOutage(o Outage) { p.outage.Store(int32(o)) }
+
+// Revocations returns the number of valid refresh tokens that clients have revoked.
+func (p *Provider) Revocations() int { return int(p.revoked.Load()) }
 
 // KeyFetches returns the number of requests for the key set, including those during an outage.
 func (p *Provider) KeyFetches() int { return int(p.keyFetches.Load()) }

@@ -116,6 +116,10 @@ function configure() {
     },
   });
   provider.proxy = true;
+  provider.use(async (ctx, next) => {
+    await next();
+    if (ctx.oidc?.route === 'revocation' && ctx.status === 200 && ctx.oidc.entities.RefreshToken) ctx.set('X-Revoked', '1');
+  });
   provider.on('server_error', (ctx, error) => console.error(error));
   handle = provider.callback();
 }

@@ -185,9 +185,14 @@ func TestCodeFlow(t *testing.T) {
 		p.SetUser("demoted", provider.Identity{})
 		p.DeleteUser("deleted")
 		stolen := newClient(t, node, "Cookie", sessions["left"].cookies(), "X-Trine-Console", "1")
+		revocations := p.Revocations()
 		if location := sessions["left"].location("DELETE /api/login"); !strings.HasPrefix(location, p.Issuer+"/session/end?") {
 			t.Errorf("the logout leads to %s", location)
 		}
+		if n := p.Revocations() - revocations; n != 1 {
+			t.Errorf("the logout has revoked %d refresh tokens, want 1", n)
+		}
+		stolen.expect("GET /api/whoami", http.StatusUnauthorized, "session expired")
 		waitUntil(t, "the last token expires", func() bool { return sessions["once"].do("GET /api/whoami").refused() })
 
 		const renew = "POST /api/login/renew"
@@ -199,7 +204,7 @@ func TestCodeFlow(t *testing.T) {
 		sessions["demoted"].expect(renew, http.StatusUnauthorized, "Not management user")
 		sessions["deleted"].expect(renew, http.StatusUnauthorized, "invalid_grant")
 		sessions["once"].expect(renew, http.StatusUnauthorized, "session expired")
-		stolen.expect(renew, http.StatusUnauthorized, "invalid_grant")
+		stolen.expect(renew, http.StatusUnauthorized, "session expired")
 	})
 	t.Run("a posted token is refused without a portal", func(t *testing.T) {
 		if reason := console(t, node).finish("POST /login access_token=" + token(p, "a", "tag:management")); !strings.Contains(reason, "not enabled") {
