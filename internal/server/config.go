@@ -100,7 +100,8 @@ type httpConfig struct {
 	Kafka     string `toml:"metrics-kafka"`    // in place of kafka_exporter
 	RocketMQ  string `toml:"metrics-rocketmq"` // in place of rocketmq-exporter
 
-	AnonymousMetrics bool `toml:"metrics-anonymous"`
+	AnonymousMetrics bool   `toml:"metrics-anonymous"`
+	PathPrefix       string `toml:"path-prefix"`
 }
 
 // The standard ports of a node. Protocols have theirs.
@@ -180,6 +181,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.HTTP.Listen, "http", c.HTTP.Listen, "listen address (host:port) for the console, HTTP API, health checks and metrics, or off")
 	f.StringVar(&c.HTTP.ListenTLS, "https", c.HTTP.ListenTLS,
 		"listen address for the console and HTTP API over TLS (conventionally port 15671), or off")
+	f.StringVar(&c.HTTP.PathPrefix, "http-path-prefix", c.HTTP.PathPrefix, "further path below which the console and HTTP API are served, such as /rabbitmq")
 	f.StringVar(&c.HTTP.Metrics, "metrics", c.HTTP.Metrics,
 		"listen address for Prometheus metrics (conventionally port 15692), or off")
 	f.BoolVar(&c.HTTP.AnonymousMetrics, "metrics-anonymous", c.HTTP.AnonymousMetrics,
@@ -328,7 +330,7 @@ func (c *config) checkRoles() error {
 
 // check refuses what cannot work, before anything is touched.
 func (c *config) check() error {
-	if err := errors.Join(c.checkAdopted(), c.checkVolumes()); err != nil {
+	if err := errors.Join(c.checkAdopted(), c.checkVolumes(), checkPathPrefix(c.HTTP.PathPrefix)); err != nil {
 		return err
 	}
 	if c.Node < 1 || c.Node > 1<<20 {

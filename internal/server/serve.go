@@ -435,7 +435,7 @@ func serveHTTP(c *config, answers http.Handler, forClients *tls.Config, conns in
 		if one.flag == "http" {
 			l = c.addLocalConsole(l, log)
 		}
-		h := newHTTPServer(answers, APIHeaderBytes, places, log)
+		h := newHTTPServer(withPathPrefix(c.HTTP.PathPrefix, answers), APIHeaderBytes, places, log)
 		l = c.proxies().AcceptProxies(h, l, refusals, auth.HTTPName, "/livez", "/readyz")
 		h.TLSConfig = one.tls.Clone() // net/http modifies it, and the protocols use it too
 		open = append(open, h)

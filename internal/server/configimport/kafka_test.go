@@ -64,7 +64,7 @@ func TestOnlyListedTuningIsSkippedSilently(t *testing.T) {
 		{kafkaFile, "socket.send.buffer.bytes", Skipped},
 		{"rabbitmq.conf", "vhost_max", Warning},
 		{"rabbitmq.conf", "net_ticktime", Skipped},
-		{"rabbitmq.conf", "quorum_queue.initial_cluster_size", Unresolved},
+		{"rabbitmq.conf", "quorum_queue.initial_cluster_size", Imported},
 		{"broker.conf", "maxWidgets", Warning},
 		{"broker.conf", "sendMessageThreadPoolNums", Skipped},
 	} {

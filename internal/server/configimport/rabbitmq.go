@@ -86,12 +86,8 @@ var rabbitRules = []rule{
 	{`management\.disable_basic_auth`, "", Unresolved, "set oauth.disable-basic-auth, which requires oauth.issuer"},
 	{`management\.allow\.web\.access`, "true|yes", Skipped, sameBehavior},
 	{`management\.allow\.web\.access`, "", Unresolved, "to restrict a user to localhost, list it in amqp.loopback-users"},
-	{`quorum_queue\.initial_cluster_size`, "[1-3]", Skipped, "quorum queues have three replicas by default"},
-	{`quorum_queue\.initial_cluster_size`, "", Unresolved, "quorum queues have three replicas by default; for more, set target-group-size in a policy"},
-	{`quorum_queue\.property_equivalence\..*|prometheus\.return_per_object_metrics|reverse_dns_lookups`, "false", Skipped, sameBehavior},
-	{`quorum_queue\.property_equivalence\..*`, "", Warning, "Trine refuses to declare an existing quorum queue with x-queue-type classic; omit that argument"},
+	{`prometheus\.return_per_object_metrics|reverse_dns_lookups`, "false", Skipped, sameBehavior},
 	{`prometheus\.return_per_object_metrics`, "", Warning, "/metrics has only totals; scrape /metrics/per-object instead"},
-	{`management\.path_prefix`, "", Warning, "Trine serves the API and the console without a prefix; let your reverse proxy remove it"},
 	{`default_limits\..*`, "", Warning, "Trine applies no default limits; set them for each virtual host"},
 	{`background_gc_.*|cluster_keepalive_interval|collect_statistics(_interval)?|distribution\..*|net_ticktime|metadata_store\..*|` +
 		`classic_queue\.default_version|queue_index_.*|msg_store_.*|mnesia_.*|raft\..*|quorum_queue\.(commands_soft_limit|compress_.*|.*_size)|` +
@@ -139,6 +135,7 @@ func (c *converter) rabbitStreams() {
 
 // rabbitHTTP converts the listeners of the management and Prometheus plugins.
 func (c *converter) rabbitHTTP() {
+	c.copyString("management.path_prefix", "http.path-prefix")
 	legacy := "http.listen"
 	if c.choice("management.listener.ssl", "true", "false") == "true" {
 		legacy = "http.listen-tls"

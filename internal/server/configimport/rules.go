@@ -36,7 +36,7 @@ const (
 var criticalWords = regexp.MustCompile(`(?i)auth|acl|sasl|jaas|kerberos|ldap|login|principal|permission|security|` +
 	`user|pass(word|wd|phrase|$)|credential|secret|token|cookie|access.?key|(white|black|allow|deny).?list|restrict|` +
 	`allow_(anonymous|origins)|rbac|polic(y|ies)|definitions|ssl|tls|cert|keystore|trust|cipher|encrypt|` +
-	`cluster.formation|quorum\.|voters|peer|controller|dled?ger|zookeeper|replication\.factor|replicas|in.?sync|unclean|` +
+	`cluster.formation|quorum\.|initial_cluster_size|voters|peer|controller|dled?ger|zookeeper|replication\.factor|replicas|in.?sync|unclean|` +
 	`retention|reserved|clean|compact|delet|expir|ttl$|flush|remote\.(log|storage)|tier`)
 
 func critical(key string) bool { return criticalWords.MatchString(key) }

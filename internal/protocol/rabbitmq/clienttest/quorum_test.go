@@ -177,3 +177,29 @@ func TestConsumerTimeoutCanCancelOnlyTheConsumer(t *testing.T) {
 	ok(t, d.Reject(true))
 	wantCounters(t, mustGet(t, ch, "q"), int64(2), int64(1))
 }
+
+func TestQuorumQueueIsRedeclaredAsClassicOnlyIfConfigured(t *testing.T) {
+	for _, c := range []struct {
+		relaxed, want bool
+		ttl           int
+	}{{true, true, 5000}, {true, false, 6000}, {false, false, 5000}} {
+		ch := newHouse(t, withSettings(t, fmt.Sprint("quorum_queue.property_equivalence.relaxed_checks_on_redeclaration=", c.relaxed))).channel()
+		declare(t, ch, "q", table{"x-queue-type": "quorum", "x-message-ttl": 5000, "x-delivery-limit": 3})
+		_, err := ch.QueueDeclare("q", true, false, false, false, table{"x-queue-type": "classic", "x-message-ttl": c.ttl})
+		if (err == nil) != c.want {
+			t.Errorf("%+v: got the error %v", c, err)
+		}
+	}
+}
+
+func TestQuorumQueueGetsTheConfiguredNumberOfReplicas(t *testing.T) {
+	b := fronttest.New(fronttest.RealTime())
+	ch := houseOver(t, b, withSettings(t, "quorum_queue.initial_cluster_size=5")).channel()
+	declare(t, ch, "default", table{"x-queue-type": "quorum"})
+	declare(t, ch, "explicit", table{"x-queue-type": "quorum", "x-quorum-initial-group-size": 3})
+	for name, want := range map[string]int{"default": 5, "explicit": 3} {
+		if got := b.Streams().Lookup("amqp/q/%2F/" + name).Policy.Copies; got != want {
+			t.Errorf("queue %s has %d replicas, want %d", name, got, want)
+		}
+	}
+}

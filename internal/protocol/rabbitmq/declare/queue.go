@@ -106,6 +106,17 @@ func SameQueue(q *topology.Queue, m *wire.QueueDeclare, kind string) error {
 	return nil
 }
 
+// SameSharedArguments is like SameQueue, but compares only the arguments that classic and quorum queues both have.
+func SameSharedArguments(q *topology.Queue, m *wire.QueueDeclare) error {
+	for _, name := range []string{"x-dead-letter-exchange", "x-dead-letter-routing-key", "x-expires", "x-max-length",
+		"x-max-length-bytes", "x-single-active-consumer", "x-message-ttl"} {
+		if err := sameArgument(name, Subject{"queue", q.Name, q.VHost}, m.Arguments, q.Arguments); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Repeats reports whether m declares q, which may be nil, exactly as it exists. Such a declaration needs no
 // validation: the release that created the queue may have accepted more.
 func Repeats(q *topology.Queue, m *wire.QueueDeclare, kind string) bool {

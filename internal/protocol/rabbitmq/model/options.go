@@ -51,6 +51,9 @@ type Options struct {
 
 	Timestamps message.TimestampInterceptor
 
+	QuorumSize           int  // replicas of a new quorum queue whose declaration specifies none; default 3
+	RelaxedRedeclaration bool // a quorum queue may be declared again as a classic queue
+
 	Quorum QuorumOptions
 	Events EventOptions
 	Audit  *audit.Log // source of the events for failed logins; optional

@@ -100,10 +100,16 @@ func (d *queueDeclaration) redeclare(q *Queue) error {
 		}
 		return declare.Locked(q.Name, q.VHost)
 	}
-	if q.Shared == nil || d.kind != topology.Stream { // the owner of a shared topic decides its retention
-		if err := declare.SameQueue(q, d.request, d.kind); err != nil {
-			return err
-		}
+	var err error
+	switch {
+	case q.Shared != nil && d.kind == topology.Stream: // the owner of a shared topic decides its retention
+	case b.opts.RelaxedRedeclaration && q.Kind == topology.Quorum && d.kind == topology.Classic:
+		err = declare.SameSharedArguments(q, d.request)
+	default:
+		err = declare.SameQueue(q, d.request, d.kind)
+	}
+	if err != nil {
+		return err
 	}
 	if b.Down(q) {
 		return nodeDownError(q)
@@ -132,6 +138,9 @@ func (d *queueDeclaration) create() error {
 	c, b, m := d.client, d.client.broker, d.request
 	label := topology.Label{Durable: m.Durable, Exclusive: m.Exclusive, AutoDelete: m.AutoDelete,
 		Arguments: m.Arguments, Kind: d.kind, Node: b.core.Self().Node, Creator: c.User()}
+	if d.kind == topology.Quorum && b.core.Cluster().Version() >= core.SafeDefaultsVersion { // older nodes would undo it
+		label.Size = b.opts.QuorumSize
+	}
 	label.Node = b.view.Locate(c.vhost, d.name, label, b.candidateNodes(), rand.IntN)
 	definition, err := b.streamDefinition(c.vhost, d.name, label)
 	if err != nil {

@@ -76,6 +76,13 @@ var settings = map[string]setting{
 		o.Quorum.CancelOnTimeout = v == "cancel_consumer"
 		return v == "close_channel" || v == "cancel_consumer"
 	}},
+	"quorum_queue.initial_cluster_size": {"a number from 1 to 7", func(o *Options, v string) bool {
+		return number(&o.QuorumSize, v, 1, 7)
+	}},
+	"quorum_queue.property_equivalence.relaxed_checks_on_redeclaration": {"true or false", func(o *Options, v string) bool {
+		o.RelaxedRedeclaration = v == "true"
+		return v == "true" || v == "false"
+	}},
 	TimestampSetting: {"true or false", func(o *Options, v string) bool {
 		o.Timestamps.Enabled, o.Timestamps.Overwrite = true, v == "true"
 		return v == "true" || v == "false"

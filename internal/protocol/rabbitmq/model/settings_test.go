@@ -75,7 +75,8 @@ func TestSettingsAcceptExactlyTheirDocumentedValues(t *testing.T) {
 		{"handshake_timeout", "1", "0"}, {"max_connections", "0 infinity", "-1 many"}, {"event_exchange.enabled", "true false", "yes"},
 		{"quorum_queue.nack_counts_as_failure", "true false", "yes"}, {"quorum_queue.consumer_timeout_action", "close_channel cancel_consumer", "no"},
 		{"queue_leader_locator", "client-local balanced", "random"}, {"event_exchange.vhost", "v", ""}, {"default_user", "u", ""},
-		{"default_pass", "p", ""}, {"default_vhost", "v", ""},
+		{"default_pass", "p", ""}, {"default_vhost", "v", ""}, {"quorum_queue.initial_cluster_size", "1 7", "0 8"},
+		{"quorum_queue.property_equivalence.relaxed_checks_on_redeclaration", "true false", "yes"},
 	} {
 		for i, values := range row[1:] {
 			for value := range strings.SplitSeq(values, " ") {

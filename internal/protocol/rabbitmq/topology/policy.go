@@ -2,6 +2,7 @@ package topology
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"math"
 	"strconv"
@@ -85,7 +86,7 @@ func (e *Effective) Copies(l Label) (core.Policy, []core.NodeID) {
 		return e.streamPolicy(l), home
 	}
 	if e.kind(l) == Quorum {
-		n := int(l.Arguments.Int("x-quorum-initial-group-size", quorumCopies))
+		n := int(l.Arguments.Int("x-quorum-initial-group-size", int64(cmp.Or(l.Size, quorumCopies))))
 		n = int(max(int64(n), l.Arguments.Int("x-quorum-target-group-size", 0), first(e.TargetSize, 0)))
 		if e.TrineCopies > 0 {
 			n = e.TrineCopies

@@ -121,6 +121,7 @@ type Label struct {
 	Reply      bool        `json:"reply,omitempty"`
 	Node       core.NodeID `json:"node,omitempty"`    // where it was declared
 	Creator    string      `json:"creator,omitempty"` // the user who declared it
+	Size       int         `json:"size,omitempty"`    // the node's default number of replicas for a quorum queue, if one was set
 
 	// Relay marks the queue that feeds a node's MQTT subscribers with QoS 0. Publishers do not wait for it. It also has
 	// Reply set, which hides it and exempts it from policies.
