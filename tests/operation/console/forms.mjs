@@ -324,6 +324,9 @@ await run(page, {
     await confirm('Change password');
     await until('the old password is refused', async () => (await asUser('forms.ann', 'secret', 'whoami')).status === 401);
     assert.deepEqual((await (await asUser('forms.ann', 'changed', 'whoami')).json()).tags, ['policymaker']);
+    const records = async () => JSON.stringify(await api('GET', 'trine/v1/audit?user=forms.ann&operation=user.set'));
+    await until('both attempts are audited', async () => /"success".*"failure"/.test(await records()));
+    assert.doesNotMatch(await records(), /guess|secret|"changed"/);
     await dialog.getByText('Changed your password.').waitFor();
     await submit('Close');
     await page.locator('input[name=username]').waitFor();

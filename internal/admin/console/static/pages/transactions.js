@@ -69,21 +69,10 @@ function showDetails(t) {
   });
 }
 
-/** Explains what aborting a transaction does. */
-function consequence(t) {
-  if (!t.producer) {
-    return 'Its message moves to TRANS_CHECK_MAX_TIME_TOPIC, and status checks stop. ' +
-      'If its producer commits later, the message is still delivered.';
-  }
-  const records = 'Its records will never be delivered to read_committed consumers';
-  return t.state === 'hanging' ? `${records} of this partition.` : `${records}, and its producer's commit will fail.`;
-}
-
 /** @param {MonitorTransaction} t */
 function abort(t) {
   return ask({
     title: `Abort transaction ${t.id}`, action: 'Abort transaction', danger: true,
-    text: html`<p>It has been ${t.state} for ${lasting(t.age_ms)}. ${consequence(t)}</p>`,
     requests: () => ({ method: 'DELETE', path: 'trine/v1/transaction' + query({ protocol: t.protocol, id: t.id, started: t.started }) }),
     done: `Aborted transaction "${t.id}".`,
   });
