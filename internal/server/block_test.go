@@ -368,7 +368,7 @@ func expectOnlyWillOf(t *testing.T, c *blockCluster, p person) {
 		t.Fatal(err)
 	}
 	eventually(t, "the sessions have ended", func() bool {
-		return strings.Contains(c.request(0, "GET", "/api/trine/v1/mqtt/sessions", "").Body.String(), `"total_count":1,`)
+		return strings.Contains(c.request(0, "GET", "/api/trine/v1/mqtt/sessions", "").Body.String(), `"total_count": 1,`)
 	})
 	conn := must(amqp091.Dial("amqp://guest:guest@" + c.hosts[0]))(t)
 	defer conn.Close()
