@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"net/url"
 	"os"
@@ -187,10 +188,12 @@ const internalStreamsMax = 128
 // status asks one node, and through it every living one for what its copies hold.
 func (c *client) status(o *statusOptions) (*clusterStatus, error) {
 	q := url.Values{}
-	if o.asJSON || o.all || o.prefix != "" {
+	switch {
+	case o.prefix != "":
 		q.Set("streams", o.prefix)
-	}
-	if o.fits > 0 {
+	case o.asJSON || o.all:
+		q.Set("streams_up_to", strconv.Itoa(math.MaxInt32))
+	case o.fits > 0:
 		q.Set("streams_up_to", strconv.Itoa(o.fits+internalStreamsMax))
 	}
 	if o.atRisk {
