@@ -107,7 +107,7 @@ func PutUsers(s *Session, mode Mode, users ...User) (*Op, error) {
 		describeUser(&c, before, after)
 		newPassword := u.changesPassword(t.known, s.Origin)
 		if newPassword {
-			u.describePassword(&c)
+			u.describePassword(&c, len(before.Hash.Salted) > 0)
 		}
 		unchanged := exists && len(c.Fields) == 0 && bytes.Equal(before.Hash.Salted, after.Hash.Salted)
 		if !t.describe(c) || unchanged && s.Origin != Request {
@@ -189,10 +189,13 @@ func (u User) changesPassword(known *auth.Snapshot, origin Origin) bool {
 	return !known.HasCredentials(u.Name, *u.Hash, u.Keys) && (exists || len(u.Hash.Salted) > 0 || u.Keys != nil)
 }
 
-func (u User) describePassword(c *operation.Change) {
-	if u.Password != "" || u.Keys != nil || !u.RemovePassword && len(u.Hash.Salted) > 0 {
+func (u User) describePassword(c *operation.Change, hadPassword bool) {
+	switch hasPassword := u.Password != "" || u.Keys != nil || !u.RemovePassword && len(u.Hash.Salted) > 0; {
+	case hasPassword && hadPassword:
+		c.Set("password", "(hidden)", "(new password)")
+	case hasPassword:
 		c.Set("password", "", "(hidden)")
-	} else {
+	default:
 		c.Set("password", "(hidden)", "")
 	}
 }
