@@ -301,6 +301,7 @@ type Figures struct {
 
 	Forwarding int64 // as in QueueInfo
 	SetAside   int64 // the part of Forwarding that has the reason ForwardSetAside
+	Unsettled  int64 // bytes of all messages in the queue, including unacknowledged ones
 
 	Tier *TierFigures // nil if the stream does not use tiered storage
 }

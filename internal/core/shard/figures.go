@@ -102,6 +102,7 @@ func (c *copyOf) figures() core.Figures {
 	if f.Queue = c.Queue != nil && c.Ready; f.Queue {
 		f.Ready, f.Lent, f.Waiting, f.Consumers = c.Queue.Count()
 		f.Delayed, f.Forwarding, f.SetAside = c.Queue.Delayed(), c.Queue.Forwarding(), c.Queue.SetAside()
+		_, f.Unsettled = c.Queue.Live()
 		c.delivery.EachUnsent(func(core.Consumer) { f.Ready, f.Lent = f.Ready+1, f.Lent-1 })
 	}
 	if c.retention.Tiered() {

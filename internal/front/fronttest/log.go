@@ -390,6 +390,7 @@ func (l logs) Figures(done func([]core.Figures)) {
 				f.Queue = true
 				f.Ready, f.Lent, f.Waiting, f.Consumers = l.queue.Count()
 				f.Delayed, f.Forwarding, f.SetAside = l.queue.Delayed(), l.queue.Forwarding(), l.queue.SetAside()
+				_, f.Unsettled = l.queue.Live()
 			}
 			all = append(all, f)
 		}

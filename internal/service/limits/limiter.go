@@ -205,15 +205,14 @@ func (l *Limiter) measureBytes(ctx context.Context, streams map[*tenant][]*core.
 	return total, nil
 }
 
-// size returns the bytes that a stream's messages occupy. It omits those that were consumed or deleted but whose space is
-// not yet reclaimed, because the tenant could do nothing about them.
+// size returns the bytes that count toward a limit. A queue's consumed messages do not, even if their space is not yet
+// reclaimed, because the tenant could do nothing about them. A partition counts with its files, unless it is empty.
 func size(f *core.Figures) int64 {
-	records := int64(f.Committed - f.Start)
 	switch {
-	case records <= 0:
+	case f.Queue:
+		return f.Unsettled
+	case f.Committed <= f.Start:
 		return 0
-	case f.Queue: // only the size of ready messages is known
-		return f.Waiting + (f.Lent+f.Forwarding)*(f.Bytes/records)
 	}
 	return f.Bytes
 }

@@ -53,6 +53,7 @@ func TestTenantsAreLimited(t *testing.T) {
 	t.Run("partitions", func(t *testing.T) { testPartitionLimit(t, c) })
 	t.Run("bytes in topics", func(t *testing.T) { testTopicByteLimit(t, c) })
 	t.Run("bytes in queues", func(t *testing.T) { testQueueByteLimit(t, c) })
+	t.Run("unacknowledged bytes", func(t *testing.T) { testUnacknowledgedBytes(t, c) })
 	t.Run("connections", func(t *testing.T) { testConnectionLimit(t, c) })
 	t.Run("definitions", func(t *testing.T) {
 		c.run(t, "trine limit set --for-user app kafka-produce-rate=2MB")
@@ -156,6 +157,27 @@ func testQueueByteLimit(t *testing.T, c cluster) {
 	if b := <-blocked; b.Active {
 		t.Errorf("got %+v, want the end of the block", b)
 	}
+}
+
+// testUnacknowledgedBytes checks that messages count with their own size, whatever else is in the queue's files.
+func testUnacknowledgedBytes(t *testing.T, c cluster) {
+	c.run(t, "trine vhost create jobs; trine limit set --vhost jobs max-bytes=1MB")
+	defer c.run(t, "trine limit delete --vhost jobs max-bytes")
+	connection := nodes.Must(amqp.Dial("amqp://guest:guest@" + c.Address(2, "amqp") + "/jobs"))(t)
+	defer connection.Close()
+	channel := nodes.Must(connection.Channel())(t)
+	nodes.Must(channel.QueueDeclare("work", true, false, false, false, nil))(t)
+	check(t, channel.Confirm(false))
+	for _, m := range []struct {
+		size int
+		ack  bool
+	}{{10, false}, {600_000, true}, {20, false}} {
+		nodes.Must(channel.PublishWithDeferredConfirm("", "work", false, false, amqp.Publishing{Body: make([]byte, m.size)}))(t).Wait()
+		if _, found, err := channel.Get("work", m.ack); !found {
+			t.Fatalf("got no message of %d bytes: %v", m.size, err)
+		}
+	}
+	c.awaitOutput(t, "trine limit list | grep jobs", " 30 B")
 }
 
 func testConnectionLimit(t *testing.T, c cluster) {
