@@ -42,7 +42,8 @@ func removeOldBackups(newest string, keep int, notices io.Writer) error {
 	}
 	complete := 1
 	for _, path := range slices.Backward(paths) {
-		if path == newest || !backup.IsFileName(filepath.Base(path)) {
+		// A later name belongs to an overlapping run. If the two runs removed each other's files, no backup might remain.
+		if path >= newest || !backup.IsFileName(filepath.Base(path)) {
 			continue
 		}
 		switch old, err := look(path); {
