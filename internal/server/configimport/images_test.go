@@ -20,6 +20,8 @@ func TestVariablesOfOtherImagesAreConvertedOrUnresolved(t *testing.T) {
 		{"RABBITMQ_SSL_CERTFILE=/c RABBITMQ_SSL_VERIFY=verify_peer RABBITMQ_SSL_FAIL_IF_NO_PEER_CERT=yes", "", "tls.require-client-cert = true", false, false},
 		{"RABBITMQ_ENABLE_LDAP=yes", "RABBITMQ_ENABLE_LDAP", "!amqp", false, false},
 		{"RABBITMQ_CONFIG_FILE=/a", "RABBITMQ_CONFIG_FILE", "!amqp", true, true},
+		{"KAFKA_PORT=29092 KAFKA_HOST_NAME=broker", "", "!kafka", false, false},
+		{"KAFKA_PORT=9094 KAFKA_ADVERTISED_HOST_NAME=mq", "", `kafka.listen = "0.0.0.0:9094"`, false, false},
 		{"KAFKA_CFG_NUM_PARTITIONS=3", "", "kafka.partitions = 3", false, false},
 		{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:29092,HOST://localhost:9092", "", `kafka.listeners = ["HOST://0.0.0.0:9092"]`, false, false},
 		{"KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://kafka:19092", "", `kafka.listeners = ["DEFAULT://0.0.0.0:9092"]`, false, false},

@@ -21,8 +21,11 @@ func (c *converter) convertKafka() {
 	c.copyBool("auto.create.topics.enable", "kafka.auto-create")
 	c.kafkaCluster()
 	c.kafkaTier()
-	c.kafkaHostAndPort("listeners", "", "")
-	c.kafkaHostAndPort("advertised.listeners", "advertised.", c.value("listeners"))
+	// Applications use variables such as KAFKA_PORT to find the broker, often in a file that all containers share.
+	if !c.inImage() || c.byKey["advertised.host.name"] != nil {
+		c.kafkaHostAndPort("listeners", "", "")
+		c.kafkaHostAndPort("advertised.listeners", "advertised.", c.value("listeners"))
+	}
 	c.kafkaSecurity(c.kafkaListeners())
 	c.passThrough("kafka", func(b protocol.Borrowed) error {
 		s := setup.Protocol.Settings(anyAddress).(*setup.Settings)
