@@ -70,6 +70,7 @@ var documentKinds = []struct {
 	{"rocket/sub/", 1, "settings of rocketmq group %s"},
 	{"rocket/forbidden/", 2, "read restriction of rocketmq group %s for topic %s"},
 	{"rocket/settings/", 1, "settings of rocketmq broker %s"},
+	{"limits/topics/", 1, "limits of the topics %s*"},
 	{"share/", 1, "shared topic %s"},
 }
 

@@ -70,7 +70,7 @@ func listedExactly(name string) bool {
 
 func TestEveryStreamAndDocumentInTheSourceIsListed(t *testing.T) {
 	found := 0
-	for _, root := range []string{"protocol", "front", "admin", "backup", "standby/driver", "server"} {
+	for _, root := range []string{"protocol", "front", "admin", "backup", "standby/driver", "server", "service/limits"} {
 		err := filepath.WalkDir(filepath.Join("../../..", root), func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, ".pb.go") {
 				return err

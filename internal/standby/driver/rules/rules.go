@@ -60,6 +60,7 @@ var (
 	}
 	commonDocuments = interop.Treatments{
 		"gate/":        interop.Data, // users, their keys and permissions, and access rules
+		"limits/":      interop.Data,
 		sharing.Prefix: interop.Dependent,
 		"cluster/":     interop.Local,
 		"nodes/":       interop.Local, // the secret with which nodes sign requests
