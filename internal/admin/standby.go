@@ -12,7 +12,9 @@ import (
 // before Begin.
 func (a *Admin) ServeSites(d *driver.Driver) {
 	a.sites = d
-	a.mux.Handle(driver.Path, d)
+	for _, pattern := range d.Routes() {
+		a.mux.Handle(pattern, d)
+	}
 	a.Route(d.LostRoutes()...)
 }
 
