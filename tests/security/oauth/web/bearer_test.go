@@ -125,13 +125,19 @@ func sweep(t *testing.T, p *provider.Provider, node string) {
 	for _, scopes := range [][]string{nil, {"tag:management", "read:%2F/public"}, {"tag:monitoring"}} {
 		namesake, stranger := bearer(t, node, token(p, "ops", scopes...)), bearer(t, node, token(p, "stranger", scopes...))
 		for _, route := range routes {
-			request := route + `?name=private&protocol=amqp&vhost=/ {"name":"private"}`
-			got, want := namesake.do(request), stranger.do(request)
-			if got.StatusCode != want.StatusCode || strings.Contains(got.body, "private") != strings.Contains(want.body, "private") {
-				t.Errorf("%v: %s: ops got %s %.300s, but a stranger got %s %.300s", scopes, route, got.Status, got.body, want.Status, want.body)
+			refused := false
+			// A route rejects the parameters that it does not know before it checks the permissions for an object.
+			for _, input := range []string{`?name=private&protocol=amqp&vhost=/ {"name":"private"}`, `?name=private {}`, ` {"name":"private"}`, ""} {
+				got, want := namesake.do(route+input), stranger.do(route+input)
+				if got.StatusCode != want.StatusCode || strings.Contains(got.body, "private") != strings.Contains(want.body, "private") {
+					t.Errorf("%v: %s: ops got %s %.300s, but a stranger got %s %.300s", scopes, route, got.Status, got.body, want.Status, want.body)
+				}
+				if refused = got.refused(); got.StatusCode != http.StatusBadRequest {
+					break
+				}
 			}
-			if scopes == nil && !got.refused() && !slices.Contains(public, route) {
-				t.Errorf("%s: a token without scopes got %s %.300s", route, got.Status, got.body)
+			if scopes == nil && !refused && !slices.Contains(public, route) {
+				t.Errorf("%s: a token without scopes was not refused", route)
 			}
 		}
 	}
