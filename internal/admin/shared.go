@@ -31,7 +31,7 @@ type sharedQuery struct {
 
 type unshareQuery struct {
 	sharedQuery
-	With []sharing.Protocol `query:"with" enum:"amqp,kafka,rocketmq" doc:"the default is all protocols"`
+	With []sharing.Protocol `query:"with" enum:"amqp,kafka,rocketmq" protocols:"true" doc:"the default is all protocols"`
 }
 
 // split returns the owner of the topic and its name there.

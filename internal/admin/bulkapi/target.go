@@ -17,7 +17,7 @@ import (
 // Selection names the queue, topic or exchange of a request.
 type Selection struct {
 	Name        string `query:"name" doc:"a queue or topic"`
-	Protocol    string `query:"protocol" enum:"amqp,kafka,rocketmq" doc:"needed if several protocols have the name"`
+	Protocol    string `query:"protocol" enum:"amqp,kafka,rocketmq" protocols:"true" doc:"needed if several protocols have the name"`
 	VHost       string `query:"vhost"`
 	Exchange    string `query:"exchange" doc:"an exchange to produce to, instead of name"`
 	HeaderTypes bool   `query:"header_types" doc:"include header_types in the attributes"`

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"trine/internal/core"
+	"trine/internal/front/interop"
 )
 
 // Parameters returns the fields of a struct that have the given tag, including those of embedded structs.
@@ -135,7 +136,8 @@ func parseValue(v reflect.Value, text string) (reason string) {
 // checkValue returns why a value violates the tags enum, minimum or maximum, or "".
 func checkValue(v reflect.Value, tag reflect.StructTag) (reason string) {
 	if enum := tag.Get("enum"); enum != "" && v.Kind() == reflect.String && v.String() != "" {
-		if valid := strings.Split(enum, ","); !slices.Contains(valid, v.String()) {
+		registered := tag.Get("protocols") == "true" && interop.Find(interop.Protocol(v.String())) != nil // a build can add one
+		if valid := strings.Split(enum, ","); !slices.Contains(valid, v.String()) && !registered {
 			return fmt.Sprintf("unknown value %q (use %s)", v.String(), strings.Join(valid, ", "))
 		}
 	}

@@ -56,6 +56,7 @@ type Spec struct {
 //	required:"true"  refuses a request without it
 //	empty:"ok"       accepts an empty value, which is otherwise refused
 //	enum:"a,b"       lists the valid strings
+//	protocols:"true" also accepts the name of any registered protocol
 //	minimum, maximum limit an integer
 //	text:"ok"        describes an object that a string can replace; its type must decode both
 //	hidden:"true"    omits a parameter that only nodes send from the description

@@ -77,7 +77,7 @@ type Reader struct {
 
 // Ref identifies a queue or topic in a query string or a request body.
 type Ref struct {
-	Protocol sharing.Protocol `query:"protocol" json:"protocol" required:"true" enum:"amqp,kafka,rocketmq"`
+	Protocol sharing.Protocol `query:"protocol" json:"protocol" required:"true" enum:"amqp,kafka,rocketmq" protocols:"true"`
 	VHost    string           `query:"vhost" json:"vhost,omitempty" doc:"the virtual host of a queue (default /)"`
 	Name     string           `query:"name" json:"name" required:"true"`
 }

@@ -51,7 +51,7 @@ func number[N int | int64 | float64](n *N) (float64, bool) {
 
 // ObjectFilter selects and sorts queues and topics.
 type ObjectFilter struct {
-	Protocol string `query:"protocol" enum:"amqp,kafka,rocketmq"`
+	Protocol string `query:"protocol" enum:"amqp,kafka,rocketmq" protocols:"true"`
 	VHost    string `query:"vhost"`
 	Kind     string `query:"kind" enum:"queue,stream,topic"`
 	State    string `query:"state" enum:"ok,single,at_risk,unknown,down"`
