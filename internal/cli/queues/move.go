@@ -75,7 +75,7 @@ func (c *commands) reportMove(w io.Writer, from, destination string, moved int64
 }
 
 // moveMessages repeats the request, which runs for a limited time, until it has moved the messages that were ready
-// after the first one. It therefore ends even if the source keeps receiving messages.
+// before the first one. It therefore ends even if the source keeps receiving messages.
 func (c *commands) moveMessages(request map[string]any, destination string) (moved int64, err error) {
 	for total := int64(-1); ; {
 		var result monitor.MovedMessages

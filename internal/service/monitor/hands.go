@@ -46,7 +46,7 @@ type Requeued struct {
 // MovedMessages is the result of a move of messages.
 type MovedMessages struct {
 	Moved int64 `json:"moved" doc:"the number of moved messages"`
-	Left  int64 `json:"left" doc:"the ready messages that remain in the source; repeat the request until it is 0"`
+	Left  int64 `json:"left" doc:"the ready messages that remain in the source, except new ones; repeat the request until it is 0"`
 
 	Skipped []SkippedMessages `json:"skipped,omitempty" doc:"with to_origin, the messages that cannot be returned; left does not count them"`
 }

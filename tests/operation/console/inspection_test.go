@@ -60,6 +60,34 @@ func TestOneCommandReturnsDeadLetters(t *testing.T) {
 	checkReturned(t, ch, "command.dead")
 }
 
+func TestMoveDoesNotRepeatMessagesThatAreDeadLetteredAgain(t *testing.T) {
+	c := sharedCluster(t)
+	ch := channel(t, c)
+	nodes.Check(t, ch.Confirm(false))
+	const count = 100 // several batches, so that the first is back before the move ends
+	nodes.Must(ch.QueueDeclare("again.dead", true, false, false, false, nil))(t)
+	nodes.Must(ch.QueueDeclare("again", true, false, false, false,
+		amqp.Table{"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "again.dead"}))(t)
+	publishConfirmed(t, ch, "again", slices.Repeat([]string{"expires"}, count)...)
+	for _, destination := range []string{"--to-origin", "again"} {
+		awaitReady(t, ch, "again.dead", count)
+		out, err := nodes.Trine("queue", "move", "again.dead", destination, "--http", c.Address(1, "http"))
+		if err != nil || !strings.Contains(out, "Moved 100 messages") {
+			t.Errorf("the move to %s printed %q (%v), want %d moved messages", destination, out, err, count)
+		}
+	}
+}
+
+// awaitReady waits until a queue has at least count ready messages.
+func awaitReady(t *testing.T, ch *amqp.Channel, queue string, count int) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); nodes.Must(ch.QueueDeclarePassive(queue, true, false, false, false, nil))(t).Messages < count; {
+		if time.Sleep(10 * time.Millisecond); time.Now().After(deadline) {
+			t.Fatalf("queue %s has fewer than %d messages", queue, count)
+		}
+	}
+}
+
 func publishConfirmed(t *testing.T, ch *amqp.Channel, queue string, bodies ...string) {
 	t.Helper()
 	for _, body := range bodies {
@@ -92,11 +120,7 @@ func fillDeadLetterQueue(t *testing.T, c *nodes.Cluster, ch *amqp.Channel, dead 
 		d, _, err := ch.Get(queue, false)
 		nodes.Check(t, err)
 		nodes.Check(t, d.Reject(false))
-		for deadline := time.Now().Add(time.Minute); nodes.Must(ch.QueueDeclarePassive(dead, true, false, false, false, nil))(t).Messages < i+2; {
-			if time.Sleep(10 * time.Millisecond); time.Now().After(deadline) {
-				t.Fatalf("the message of %s was not dead-lettered", queue)
-			}
-		}
+		awaitReady(t, ch, dead, i+2)
 	}
 	nodes.Must(ch.QueueDelete(dead+".deleted", false, false, false))(t)
 	publishConfirmed(t, ch, dead+".full", "newer")

@@ -33,14 +33,14 @@ const (
 // with no others after until. A message that the other queue refuses or cannot hold stays, and causes an error.
 // A message keeps its CC header or x-cc annotation, but is not copied to the queues that they name.
 func (d *LocalConn) Move(ctx context.Context, from, to string, most int, until time.Time) (moved int, err error) {
-	return d.inBatches(ctx, from, to, most, until, func(ms []LocalMessage, room queueRoom) (int, error) {
+	return d.inBatches(ctx, from, to, most, &until, func(ms []LocalMessage, room queueRoom) (int, error) {
 		return d.moveBatch(ctx, from, to, ms, room.bytes)
 	})
 }
 
 // inBatches takes up to most messages out of a queue, and adds up the results of handle. Each batch fits into the queue
-// to, unless that is empty.
-func (d *LocalConn) inBatches(ctx context.Context, from, to string, most int, until time.Time,
+// to, unless that is empty. No batch begins after until, which handle may change.
+func (d *LocalConn) inBatches(ctx context.Context, from, to string, most int, until *time.Time,
 	handle func([]LocalMessage, queueRoom) (int, error)) (moved int, err error) {
 	d.wire.Lock()
 	c := d.c.(*conn)
@@ -48,9 +48,9 @@ func (d *LocalConn) inBatches(ctx context.Context, from, to string, most int, un
 	account := c.f.Budget().Account()
 	d.wire.Unlock()
 	var sizer bulk.Sizer
-	for n := moveFirst; moved < most && uptime.Now().Before(until); {
+	for n := moveFirst; moved < most && uptime.Now().Before(*until); {
 		began := uptime.Now()
-		room, err := d.awaitRoom(ctx, to, until)
+		room, err := d.awaitRoom(ctx, to, *until)
 		if err != nil {
 			return moved, err
 		} else if room.messages == 0 { // its consumers have been too slow for this call

@@ -3,12 +3,17 @@ package amqp091
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/message"
+	"trine/internal/util/uptime"
 )
+
+// returnTimeMax is how long Return takes messages at most, including those that it skips.
+const returnTimeMax = 7 * time.Second
 
 // Returned is the result of [LocalConn.Return].
 type Returned struct {
@@ -26,10 +31,12 @@ func (r *Returned) skip(reason string, ms ...LocalMessage) {
 }
 
 // Return is like Move, but publishes each message to the queue in which it was first dead-lettered. A message stays in
-// its place if it names no such queue, or if that is deleted or full.
-func (d *LocalConn) Return(ctx context.Context, from string, most int, until time.Time) (*Returned, error) {
+// its place if it names no such queue, or if that is deleted or full. Every call must skip those messages again, so the time
+// limit starts only with the first message that it returns.
+func (d *LocalConn) Return(ctx context.Context, from string, most int, limit time.Duration) (*Returned, error) {
 	r := &Returned{Skipped: map[string]int{}}
-	_, err := d.inBatches(ctx, from, "", most, until, func(ms []LocalMessage, _ queueRoom) (int, error) {
+	until := uptime.Now().Add(returnTimeMax)
+	_, err := d.inBatches(ctx, from, "", most, &until, func(ms []LocalMessage, _ queueRoom) (int, error) {
 		byQueue := map[string][]LocalMessage{}
 		for _, m := range ms {
 			m.Key = message.OriginalQueue(m.Properties, m.Body)
@@ -41,6 +48,9 @@ func (d *LocalConn) Return(ctx context.Context, from string, most int, until tim
 				return 0, err
 			}
 		}
+		if end := uptime.Now().Add(limit); r.Moved > 0 && end.Before(until) {
+			until = end
+		}
 		return len(ms), nil
 	})
 	if err == nil {
@@ -51,11 +61,11 @@ func (d *LocalConn) Return(ctx context.Context, from string, most int, until tim
 
 // returnTo publishes the messages that belong to one queue, as far as they fit, and acknowledges those that it confirms.
 func (d *LocalConn) returnTo(ctx context.Context, from, to string, ms []LocalMessage, r *Returned) error {
-	switch to {
-	case "":
+	switch {
+	case to == "", len(to) > math.MaxUint8: // a longer routing key would be cut to the name of another queue
 		r.skip("not a dead letter", ms...)
 		return nil
-	case from:
+	case to == from:
 		r.skip("this is the original queue", ms...)
 		return nil
 	}

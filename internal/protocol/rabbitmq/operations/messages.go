@@ -125,7 +125,7 @@ func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit 
 		}
 	}
 	op.Add(func(ctx context.Context) (err error) {
-		op.Result, err = s.move(ctx, from, to, uptime.Now().Add(limit))
+		op.Result, err = s.move(ctx, from, to, limit)
 		if err = apijson.FromBroker(err); err != nil && op.Result.Moved > 0 {
 			n := op.Result.Moved
 			c := run(from, fmt.Sprintf("Move %s %s of", english.Number(n), english.Plural(n, "message", "messages")))
@@ -136,7 +136,7 @@ func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit 
 	return op, nil
 }
 
-func (s *Session) move(ctx context.Context, from Queue, to string, until time.Time) (result monitor.MovedMessages, err error) {
+func (s *Session) move(ctx context.Context, from Queue, to string, limit time.Duration) (result monitor.MovedMessages, err error) {
 	conn := amqp091.OpenLocal(s.Front, s.Caller, from.VHost, s.Client)
 	defer conn.Close()
 	count := func(queue string) (int64, error) {
@@ -153,22 +153,24 @@ func (s *Session) move(ctx context.Context, from Queue, to string, until time.Ti
 	if err != nil {
 		return result, err
 	}
+	var moved int
+	var skipped map[string]int
 	if to == "" {
-		returned, err := conn.Return(ctx, from.Name, int(ready), until)
-		result.Moved, result.Left = int64(returned.Moved), ready-int64(returned.Moved)
-		if err == nil {
-			result.Left, err = count(from.Name)
-		}
-		for _, reason := range slices.Sorted(maps.Keys(returned.Skipped)) {
-			n := int64(returned.Skipped[reason])
-			result.Skipped, result.Left = append(result.Skipped, monitor.SkippedMessages{Count: n, Reason: reason}), max(0, result.Left-n)
-		}
-		return result, err
+		var returned *amqp091.Returned
+		returned, err = conn.Return(ctx, from.Name, int(ready), limit)
+		moved, skipped = returned.Moved, returned.Skipped
+	} else {
+		moved, err = conn.Move(ctx, from.Name, to, int(ready), uptime.Now().Add(limit))
 	}
-	moved, err := conn.Move(ctx, from.Name, to, int(ready), until)
 	result = monitor.MovedMessages{Moved: int64(moved), Left: ready - int64(moved)}
 	if err == nil {
-		result.Left, err = count(from.Name)
+		// New messages do not count. They may be the moved ones, dead-lettered again, which the caller would move twice.
+		ready, err = count(from.Name)
+		result.Left = min(result.Left, ready)
+	}
+	for _, reason := range slices.Sorted(maps.Keys(skipped)) {
+		n := int64(skipped[reason])
+		result.Skipped, result.Left = append(result.Skipped, monitor.SkippedMessages{Count: n, Reason: reason}), max(0, result.Left-n)
 	}
 	return result, err
 }
