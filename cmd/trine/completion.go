@@ -16,7 +16,7 @@ func namesFile(f *pflag.Flag) bool {
 		slices.Contains(words, "binary") || strings.HasPrefix(f.Usage, "private key")
 }
 
-// applyConventions gives each list command the alias ls, and lets shells offer file names only where a path is expected.
+// applyConventions adds the alias ls to each list command, and lets shells offer file names only where a path is expected.
 // Elsewhere, they offer what a command has registered, or nothing.
 func applyConventions(cmd *cobra.Command) {
 	if cmd.Name() == "list" && !slices.Contains(cmd.Aliases, "ls") {

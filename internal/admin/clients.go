@@ -49,7 +49,7 @@ type disconnectQuery struct {
 	Node   core.NodeID `query:"node" doc:"the node of the connection"`
 	ID     string      `query:"id" doc:"the connection's ID on that node"`
 	User   string      `query:"user" doc:"instead of node and id; only an administrator can close the connections of other users"`
-	Reason string      `query:"reason" doc:"what the client is told"`
+	Reason string      `query:"reason" doc:"the reason that is sent to the client"`
 }
 
 // planDisconnect closes connections. A caller who is no administrator may close only its own.

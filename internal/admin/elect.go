@@ -91,7 +91,7 @@ func (a *Admin) planElection(r *httpjson.Request, q streamQuery, ask Elect) (*op
 	return op, nil
 }
 
-// explainElection names the node instead of its disk in the error of an election in a leader-follower stream.
+// explainElection replaces the disk with its node in the error of an election in a leader-follower stream.
 func (s *side) explainElection(e *core.Elect, err error) error {
 	name, id := e.Stream, e.Node
 	if core.KindOf(err) != core.Unavailable {
@@ -134,7 +134,7 @@ func (s *side) chooseRemains(ctx context.Context, st *core.Stream, ask *Elect) (
 	return r, nil
 }
 
-// electAlone has one copy of a group go on without the others.
+// electAlone lets one replica of a group continue without the others.
 func (s *side) electAlone(ctx context.Context, st *core.Stream, ask *Elect) error {
 	if err := s.electThere(ctx, ask.Node, st.Name, ask.Force); err != nil {
 		return err

@@ -67,7 +67,7 @@ func (s *Server) checkDestinations(wish *Wish, selected []thing) error {
 	return nil
 }
 
-// checkIndex returns the topics and queues that a wish selects in a backup, or why they cannot be restored.
+// checkIndex returns the topics and queues that a request selects in a backup, or why they cannot be restored.
 func (s *Server) checkIndex(wish *Wish, c *archive.Contents) ([]Summary, error) {
 	selected := slices.DeleteFunc(Summarize(c), func(one Summary) bool { return !wish.takes(one.thing()) })
 	if len(selected) == 0 && !wish.All() {

@@ -77,7 +77,7 @@ func (d *documents) isOrphanedPermission(key string) bool {
 	return !exists
 }
 
-// checkWholeHost returns an error unless a wish names a virtual host that has been deleted.
+// checkWholeHost returns an error unless a request selects a virtual host that has been deleted.
 func (s *Server) checkWholeHost(wish *Wish) error {
 	if wish.Host == "" || !slices.Equal(wish.Queues, []string{"*"}) || len(wish.Topics) > 0 || wish.As != "" {
 		return invalid("restore", "a whole virtual host cannot be restored together with a selection or under another name")

@@ -109,7 +109,7 @@ func keepAsText(n *yaml.Node) {
 	}
 }
 
-// survivesAsNumber reports whether a scalar is no number, or is written as JSON would write it, apart from "_" and ".0".
+// survivesAsNumber reports whether a scalar is not a number, or is written as JSON would write it, apart from "_" and ".0".
 func survivesAsNumber(n *yaml.Node) bool {
 	var number any
 	if n.Tag != "!!int" && n.Tag != "!!float" || n.Decode(&number) != nil {

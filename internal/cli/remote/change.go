@@ -225,7 +225,7 @@ func (ch *Changer) plan(requests []Request) (planned []plannedRequest, err error
 	return planned, nil
 }
 
-// planForOldNode stands in for the plan of a node of the previous release, which a rolling upgrade needs the commands for.
+// planForOldNode substitutes a plan for a node of the previous release, so that commands work during a rolling upgrade.
 // Such a node ignores the parameter mode.
 func (ch *Changer) planForOldNode(r *Request, p *operation.Plan) error {
 	ch.Unplanned = true

@@ -37,7 +37,7 @@ type Machine struct {
 // Address returns the machine's own address.
 func (m *Machine) Address() netip.Addr { return m.Nodes[m.Node] }
 
-// Balancer returns the name or address that clients are told to use.
+// Balancer returns the name or address that is advertised to clients.
 func (m *Machine) Balancer() string { return cmp.Or(m.name, m.Floating.String()) }
 
 // Peers returns the value of the setting peers.

@@ -28,7 +28,7 @@ func NameOf(f reflect.StructField, tag string) string {
 }
 
 // DecodeQuery stores a query string in structs, whose tags are described at Route. It refuses a parameter that is
-// unknown, empty, or repeated although its field is no slice. A field is a string, bool or integer, or a pointer to or
+// unknown, empty, or repeated although its field is not a slice. A field is a string, bool or integer, or a pointer to or
 // slice of one. If a parameter is absent, its field keeps its value.
 func DecodeQuery(rawQuery string, structs ...any) error {
 	query, err := url.ParseQuery(rawQuery)

@@ -86,7 +86,7 @@ func Find(all []*Object, v *Viewer, q ObjectFilter) (*Page[*Object], error) {
 	return page, nil
 }
 
-// filters gives what an object has to fit. problem describes the first word that looks like a comparison, but is none.
+// filters returns the conditions for an object. problem describes the first malformed comparison.
 func filters(q ObjectFilter) (all []func(*Object) bool, problem string) {
 	for field, want := range map[string]string{"protocol": q.Protocol, "vhost": q.VHost, "kind": q.Kind, "state": q.State} {
 		if want != "" {

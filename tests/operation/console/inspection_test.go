@@ -97,7 +97,7 @@ func publishConfirmed(t *testing.T, ch *amqp.Channel, queue string, bodies ...st
 	}
 }
 
-// fillDeadLetterQueue gives a queue three dead letters that can be returned, behind three messages that cannot.
+// fillDeadLetterQueue adds three dead letters that can be returned to a queue, behind three messages that cannot.
 func fillDeadLetterQueue(t *testing.T, c *nodes.Cluster, ch *amqp.Channel, dead string) {
 	t.Helper()
 	nodes.Must(ch.QueueDeclare(dead, true, false, false, false, nil))(t)

@@ -116,7 +116,7 @@ func answer(w http.ResponseWriter, status int, v any) {
 		writeList(w, list)
 		return
 	}
-	_ = json.NewEncoder(w).Encode(v) // a client that is gone is nobody's trouble
+	_ = json.NewEncoder(w).Encode(v) // it fails only if the client has disconnected
 }
 
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {

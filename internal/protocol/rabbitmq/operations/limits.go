@@ -60,7 +60,7 @@ func DecodeLimits(vhost string, value any, replace bool) (Limits, error) {
 	return l, nil
 }
 
-// CheckLimit returns an error if a limit of a user or a virtual host is unknown, or if its value is no number.
+// CheckLimit returns an error if a limit of a user or a virtual host is unknown, or if its value is not a number.
 func CheckLimit(ofUser bool, name string, value any, isNumber bool) error {
 	known, term, format := VHostLimits, "limits", "Validation failed\n\n%s\n"
 	if ofUser {

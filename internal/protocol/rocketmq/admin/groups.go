@@ -117,7 +117,7 @@ func (s *Service) removeGroup(name string, done func(error)) {
 	})
 }
 
-// exists says whether a group was told settings, consumes, or ever did. Ask after offsets.Store.Sync.
+// exists reports whether a group has settings, consumers or offsets. Call it after offsets.Store.Sync.
 func (s *Service) exists(name string) bool {
 	return s.o.Groups.Configured(name) || len(s.o.Offsets.Consumed()[name]) > 0 || slices.Contains(s.o.Members.Groups(""), name)
 }

@@ -52,7 +52,7 @@ func Default(name string) *Group {
 // Store is this node's view of all groups' settings. It is safe for concurrent use.
 type Store struct {
 	mu sync.RWMutex
-	at map[string]*Group // those that were told any; what stands here is never changed
+	at map[string]*Group // the groups that have settings; the values are immutable
 
 	forbidden map[string]map[string]bool // by group and topic
 	recorded  map[string]bool            // see Record; false while the document is being written
@@ -63,7 +63,7 @@ func NewStore() *Store {
 	return &Store{at: map[string]*Group{}, forbidden: map[string]map[string]bool{}, recorded: map[string]bool{}}
 }
 
-// Of gives a group's settings.
+// Of returns a group's settings.
 func (gs *Store) Of(name string) *Group {
 	if g := gs.told(name); g != nil {
 		return g

@@ -341,7 +341,7 @@ func (l eventLog) Find(f core.Find, done func(core.Found, error)) {
 	l.Log.Find(f, func(found core.Found, err error) { l.c.postResult("find", func() { done(found, err) }) })
 }
 
-// host stands in for all other components.
+// host replaces all other components.
 type host struct{ c *cluster }
 
 func (h host) ReadRefusal(group, _ string) string {
