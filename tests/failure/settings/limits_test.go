@@ -2,6 +2,7 @@ package settings
 
 import (
 	"errors"
+	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
@@ -13,7 +14,8 @@ func limitTables() []table {
 	connections := row{setting: "max-connections", value: 1, probe: allowsOnlyOne(amqp.NotAllowed, openConnection)}
 	return []table{
 		limitTable("vhost-limits", operations.VHostLimits, connections,
-			row{setting: "max-queues", value: 1, probe: allowsOnlyOne(amqp.PreconditionFailed, declareExclusiveQueue)}),
+			row{setting: "max-queues", value: 1, probe: allowsOnlyOne(amqp.PreconditionFailed, declareExclusiveQueue)},
+			row{setting: "max-bytes", value: 1, probe: slowly(refusesMessages)}),
 		limitTable("user-limits", operations.UserLimits, connections,
 			row{setting: "max-channels", value: 1, probe: allowsOnlyOne(amqp.NotAllowed, openChannel)}),
 	}
@@ -64,4 +66,17 @@ func declareExclusiveQueue(o *object) error {
 	channel := must(must(o.dial(o.ctx, clientNode, o.name, o.name)).Channel())
 	_, err := channel.QueueDeclare("", false, false, true, false, nil)
 	return err
+}
+
+// refusesMessages detects that a virtual host soon rejects messages for a queue that has some.
+func refusesMessages(o *object) bool {
+	channel := o.newChannel(o.name)
+	queue := must(channel.QueueDeclare("", false, false, true, false, nil)).Name
+	return o.happens(4*time.Second, func() bool {
+		err := o.publish(channel, "", queue, "body")
+		if !errors.Is(err, errRejected) {
+			check(err)
+		}
+		return err != nil
+	})
 }

@@ -2,6 +2,7 @@ package settings
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/spf13/pflag"
 
@@ -17,7 +18,7 @@ func streamAlterTables() (all []table) {
 	command, _, err := cli.StreamCommand().Find([]string{"alter"})
 	check(err)
 	command.LocalFlags().VisitAll(func(flag *pflag.Flag) {
-		if flag.Name != "json" && !flag.Hidden {
+		if !slices.Contains([]string{"json", "dry-run", "yes"}, flag.Name) && !flag.Hidden {
 			flags = append(flags, flag.Name)
 		}
 	})
