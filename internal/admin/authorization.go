@@ -54,10 +54,3 @@ func (a *Admin) authenticate(r *http.Request) (*monitor.Viewer, error) {
 	}
 	return c.viewer(r)
 }
-
-// allows refuses a user who may not do all of something, and remembers that.
-func (s *side) allows(r *http.Request, v *monitor.Viewer, needs ...auth.Need) error {
-	err := s.gate.Check(v.Principal, needs...)
-	auth.RecordDenial(r, err)
-	return err
-}

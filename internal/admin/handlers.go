@@ -10,40 +10,18 @@ import (
 	"trine/internal/core"
 	"trine/internal/service/auth"
 	"trine/internal/service/httpjson"
-	"trine/internal/service/monitor"
 )
 
 // done is an answer without a body.
 type done struct{}
 
-// serve answers with what fn gives, as JSON, to those who may do op with the cluster.
-func (a *Admin) serve(op auth.Op, fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
-	return a.answer(func(c *side, r *http.Request) (any, error) {
-		if err := c.admit(r, op); err != nil {
-			return nil, err
-		}
-		return fn(c, r)
-	})
-}
-
-// servePeers is like serve, but only for requests from other nodes. Those have checked the user's permissions.
+// servePeers responds with the result of fn as JSON, but only to other nodes. Those have checked the user's permissions.
 func (a *Admin) servePeers(fn func(*side, *http.Request) (any, error)) http.HandlerFunc {
 	return a.answer(func(c *side, r *http.Request) (any, error) {
 		if !c.nodes.Signed(r) {
 			return nil, stranger{auth.ErrNoLogin}
 		}
 		return fn(c, r)
-	})
-}
-
-// view serves who may see a part of what there is.
-func (a *Admin) view(fn func(*side, *monitor.Viewer, *http.Request) (any, error)) http.HandlerFunc {
-	return a.answer(func(c *side, r *http.Request) (any, error) {
-		v, err := c.viewer(r)
-		if err != nil {
-			return nil, err
-		}
-		return fn(c, v, r)
 	})
 }
 
@@ -92,25 +70,4 @@ func prepareError(w http.ResponseWriter, err error) (status int) {
 		return http.StatusUnauthorized
 	}
 	return httpjson.Status(err)
-}
-
-// withBody returns a handler that decodes the JSON body of a change, and passes it to fn.
-func withBody[T any](fn func(*side, *http.Request, T) (any, error)) func(*side, *http.Request) (any, error) {
-	return func(c *side, r *http.Request) (any, error) {
-		var body T
-		if err := c.decodeChange(r, &body); err != nil {
-			return nil, err
-		}
-		return fn(c, r, body)
-	}
-}
-
-func decode(r *http.Request, v any) error { return httpjson.Decode(r.Body, v) }
-
-// decodeChange is like decode for an administrative change. See httpjson.BeginChange.
-func (s *side) decodeChange(r *http.Request, v any) error {
-	if err := decode(r, v); err != nil {
-		return err
-	}
-	return httpjson.BeginChange(r, s.Cluster())
 }

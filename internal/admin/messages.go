@@ -8,7 +8,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
 
 	"trine/internal/core"
 	"trine/internal/front/interop/sharing"
@@ -78,10 +77,6 @@ type Named struct {
 	Protocol sharing.Protocol `json:"protocol"`
 	VHost    string           `json:"vhost"` // AMQP's; "": /
 	Name     string           `json:"name"`
-}
-
-func (n *Named) query() url.Values {
-	return url.Values{"protocol": {string(n.Protocol)}, "vhost": {n.VHost}, "name": {n.Name}}
 }
 
 // Publish is the request to publish a message.

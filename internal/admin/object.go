@@ -2,13 +2,10 @@ package admin
 
 import (
 	"context"
-	"net/http"
-	"net/url"
 	"slices"
 
 	"trine/internal/core"
 	"trine/internal/front"
-	"trine/internal/front/interop/sharing"
 	"trine/internal/service/counters"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
@@ -30,11 +27,6 @@ func (a *Admin) Count(t *counters.Tally) { a.traffic = t }
 func (s *side) find(ctx context.Context, v *monitor.Viewer, ref monitor.Ref) (*monitor.Object, error) {
 	_ = front.Refresh(ctx, s.Cluster())
 	return s.survey.Get(ctx, v, ref)
-}
-
-// named finds the object that a request names.
-func (s *side) named(r *http.Request, v *monitor.Viewer, q url.Values) (*monitor.Object, error) {
-	return s.find(r.Context(), v, monitor.Ref{Protocol: sharing.Protocol(q.Get("protocol")), VHost: q.Get("vhost"), Name: q.Get("name")})
 }
 
 func (a *Admin) object(r *httpjson.Request, ref monitor.Ref) (*monitor.Detail, error) {
