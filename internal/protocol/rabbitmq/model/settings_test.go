@@ -44,7 +44,7 @@ func TestSettingsAreThoseOfRabbitMQ(t *testing.T) {
 func TestEverySettingChangesAnOption(t *testing.T) {
 	for name := range settings {
 		changed := false
-		for _, value := range []string{"8192", "quorum", "balanced", "false", "true", "cancel_consumer"} {
+		for _, value := range []string{"8192", "5", "quorum", "balanced", "false", "true", "cancel_consumer"} {
 			var o Options
 			changed = changed || o.Set(name, value) == nil && !reflect.DeepEqual(o, Options{})
 		}
