@@ -39,11 +39,11 @@ var failureTimeout = feature{"failure-timeout", func(c *cluster) error {
 	return err
 }, func(c *cluster) error { return c.shows("trine/v1/cluster", `"timeout_ms":1500`) }}
 
-// shows waits until the answer to a GET request contains a piece of JSON, ignoring spaces.
+// shows waits until the answer to a GET request contains a piece of JSON, ignoring white space.
 func (c *cluster) shows(path, want string) error {
 	return within(10*time.Second, func() error {
 		got, err := c.api("GET", path, nil)
-		if err == nil && !strings.Contains(strings.ReplaceAll(string(got), " ", ""), want) {
+		if err == nil && !strings.Contains(strings.Join(strings.Fields(string(got)), ""), want) {
 			err = fmt.Errorf("GET %s lacks %s: %.300s", path, want, got)
 		}
 		return err
