@@ -196,7 +196,7 @@ await run(page, {
     await queue('forms.small', 0, { 'x-max-length': 2 });
     await openDialog('#/queues/%2F/forms.failed', 'Move messages…');
     await fill({ to: 'forms.small' });
-    await plan.getByText('has room for 2 of the 5 messages').waitFor();
+    await plan.getByText('can take only 2 of the 5 messages').waitFor();
     await confirm('Move messages');
     await dialog.locator('.partial').getByText('Move 2 messages').waitFor();
     await checkView(page, 'partial failure');

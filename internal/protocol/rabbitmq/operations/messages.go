@@ -120,7 +120,7 @@ func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit 
 		}
 		if there, ok := s.count(ctx, target.Stream)[target.Stream.ID]; ok && target.Stream.Queue != nil {
 			if room, _ := target.Stream.Queue.Room(&there); room < info.Ready {
-				op.Warn("queue %q has room for %s of the %s messages; the move stops when it is full", to, english.Number(room), english.Number(info.Ready))
+				op.Warn("queue %q can take only %s of the %s messages; the move stops when it is full", to, english.Number(room), english.Number(info.Ready))
 			}
 		}
 	}
