@@ -116,9 +116,7 @@ func backupCreateCommand() *cobra.Command {
 			for _, note := range report.Notes {
 				term.Warn("%s", term.Text(note))
 			}
-			if out.path != "-" { // the reader of a pipe may store nothing
-				c.recordBackup(report)
-			}
+			c.recordBackup(out.path, report)
 			if err := reported(&wrote{File: out.path, Report: report, Bytes: out.size}, asJSON, out.path == "-"); err != nil || keep == 0 {
 				return err
 			}

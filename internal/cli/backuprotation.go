@@ -14,8 +14,8 @@ import (
 )
 
 // recordBackup tells the cluster about a complete backup of everything, so that its status can report when they stop.
-func (c *client) recordBackup(r *backup.Report) {
-	if len(r.Only) > 0 || len(r.Lacks) > 0 {
+func (c *client) recordBackup(path string, r *backup.Report) {
+	if len(r.Only) > 0 || len(r.Lacks) > 0 || path == "-" { // the reader of a pipe may store nothing
 		return
 	}
 	err := c.Call(http.MethodPut, "backup/last", nil, backup.Completed{Begun: r.Begun.UnixMilli()}, nil)
