@@ -25,7 +25,11 @@ var notInBackups = map[string]string{
 
 // makeBackup backs up an archive's cluster with the program that created the archive.
 func makeBackup(program, archive string) error {
-	return opened(program, archive, func(c *cluster, has map[string]bool) error {
+	return unpacked(program, archive, func(c *cluster, has map[string]bool) error {
+		c.clockFile = "" // older programs cannot offset their clock
+		if err := c.start(); err != nil {
+			return err
+		}
 		if has["rocket-late"] { // a message that becomes due during a backup is restored twice
 			if err := arrives(broker(1), "late", "by level", "by time"); err != nil {
 				return err

@@ -81,7 +81,7 @@ func (c *cluster) withPeer(do func(peer *cluster) error) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	peer := &cluster{program: c.program, dir: dir, n: 1, skippedHosts: 3}
+	peer := &cluster{program: c.program, dir: dir, n: 1, skippedHosts: 3, clockFile: c.clockFile}
 	defer peer.stop(syscall.SIGKILL)
 	return steps(peer.start, func() error { return do(peer) })
 }

@@ -120,7 +120,7 @@ func makeOne(program, name string, n int, end syscall.Signal, only []string) err
 	if err := errors.Join(c.stop(end), c.saveBucket()); err != nil {
 		return err
 	}
-	if err := os.WriteFile(filepath.Join(dir, "features"), []byte(strings.Join(names, "\n")+"\n"), 0o644); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, featuresFile), []byte(strings.Join(names, "\n")+"\n"), 0o644); err != nil {
 		return err
 	}
 	if err := pack(dir, name); err != nil {
@@ -202,15 +202,21 @@ func checkOne(program, name string) (failed []string, n int, err error) {
 	return failed, n, err
 }
 
-// archiveSuffix ends the name of an archive.
-const archiveSuffix = ".tar.zst"
+const (
+	archiveSuffix = ".tar.zst" // ends the name of an archive
+	featuresFile  = "features" // lists an archive's features, and is written last
+
+	// archiveAge is how old every archive appears to its nodes. Delayed messages are due by then, and no default
+	// retention has ended, so the results do not depend on today's date.
+	archiveAge = time.Hour
+)
 
 // unpackFeatures unpacks an archive into a directory, and returns the names of its features.
 func unpackFeatures(name, dir string) (map[string]bool, error) {
 	if err := unpack(name, dir); err != nil {
 		return nil, err
 	}
-	b, err := os.ReadFile(filepath.Join(dir, "features"))
+	b, err := os.ReadFile(filepath.Join(dir, featuresFile))
 	has := map[string]bool{}
 	for _, f := range strings.Fields(string(b)) {
 		has[f] = true
@@ -249,6 +255,9 @@ func unpacked(program, name string, do func(c *cluster, has map[string]bool) err
 			return err
 		}
 	}
+	if err := c.rewindClock(); err != nil {
+		return err
+	}
 	if err := c.openBucket(); err != nil {
 		return err
 	}
@@ -258,4 +267,15 @@ func unpacked(program, name string, do func(c *cluster, has map[string]bool) err
 	}
 	defer c.stop(syscall.SIGKILL)
 	return do(c, has)
+}
+
+// rewindClock sets the clocks of an unpacked archive's nodes to archiveAge after its creation.
+func (c *cluster) rewindClock() error {
+	features, err := os.Stat(filepath.Join(c.dir, featuresFile))
+	if err != nil {
+		return err
+	}
+	offset := time.Until(features.ModTime().Add(archiveAge)).Round(time.Second)
+	c.clockFile = filepath.Join(c.dir, "clock-offset")
+	return os.WriteFile(c.clockFile, []byte(offset.String()), 0o644)
 }
