@@ -13,7 +13,7 @@ import (
 
 var manualPart = regexp.MustCompile("(?ms)^#+ ([^\n]+)$|^```bash\n(.*?)^```$")
 
-// TestManualProceduresWork runs every bash block of the standby guides in order, and causes the disaster in between.
+// TestManualProceduresWork runs every bash block of the standby guide in order, and causes the disaster in between.
 func TestManualProceduresWork(t *testing.T) {
 	t.Parallel()
 	east, west := site.Start(t, site.Options{Nodes: 1, TLS: true}), site.Start(t, site.Options{Nodes: 1, TLS: true})
@@ -38,15 +38,11 @@ func TestManualProceduresWork(t *testing.T) {
 			east.Feed(t, "paid\n", "produce", "payments-eu")
 		},
 	}
-	var pages []byte
-	for _, name := range []string{"STANDBY.md", "STANDBY-SELECTION.md"} {
-		page, err := os.ReadFile("../../../docs/operate/" + name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pages = append(pages, page...)
+	page, err := os.ReadFile("../../../docs/operate/STANDBY.md")
+	if err != nil {
+		t.Fatal(err)
 	}
-	for _, part := range manualPart.FindAllStringSubmatch(string(pages), -1) {
+	for _, part := range manualPart.FindAllStringSubmatch(string(page), -1) {
 		if heading, block := part[1], part[2]; block != "" {
 			shell(block)
 		} else if prepare := before[heading]; prepare != nil {
@@ -55,7 +51,7 @@ func TestManualProceduresWork(t *testing.T) {
 		}
 	}
 	for heading := range before {
-		t.Errorf("the standby guides have no heading %q", heading)
+		t.Errorf("the standby guide has no heading %q", heading)
 	}
 	mustHave(t, east, "1 2 3 east", "orders", "--peek")
 	mustHave(t, west, "1 2 3 west", "orders", "--peek")
