@@ -13,7 +13,8 @@ import (
 // documents match the pages whose names of files, functions and tests must exist.
 var documents = []string{
 	"CONTRIBUTING.md", "tests/README.md", "docs/COMPATIBILITY.md", "docs/*/COMPATIBILITY.md", "docs/operate/SIZING.md",
-	"docs/reference/BENCHMARKS.md", "docs/reference/LIMITS.md", "docs/internals/*.md", "docs/internals/decisions/*.md",
+	"docs/reference/BENCHMARKS.md", "docs/reference/LIMITS.md", "docs/reference/*-DIFFERENCES.md",
+	"docs/internals/*.md", "docs/internals/decisions/*.md",
 }
 
 var (

@@ -10,7 +10,7 @@ import (
 )
 
 func TestOperationsOfRoutesAndOfTheManualAreListed(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/security/AUDIT.md")
+	manual, err := os.ReadFile("../../../docs/reference/RECORDS.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // differences lists where Trine answers differently from RabbitMQ on purpose, and why. The transcripts refer to these
-// names, and docs/rabbitmq/COMPATIBILITY.md describes the same differences.
+// names, and docs/reference/RABBITMQ-DIFFERENCES.md describes the same differences.
 var differences = map[string]string{
 	"aborted":           "RabbitMQ stores an aborted delivery, which duplicates the message when the client sends it again.",
 	"active-flow":       "The flow that activates a consumer does not wait for the number of available messages.",

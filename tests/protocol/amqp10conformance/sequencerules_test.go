@@ -10,7 +10,7 @@ import (
 	"trine/tests/support/sequence"
 )
 
-const compatibility = "docs/rabbitmq/COMPATIBILITY.md"
+const differencesPage = "docs/reference/RABBITMQ-DIFFERENCES.md"
 
 // mask hides the part of a result that differs on purpose. A step can show several such differences.
 type mask struct {
@@ -31,7 +31,7 @@ var (
 )
 
 var masks = []mask{
-	{"waiting-consumers", sequence.Peer, compatibility,
+	{"waiting-consumers", sequence.Peer, differencesPage,
 		"A quorum queue's `consumer_count` includes the consumers that wait to become the single active one.",
 		func(t sequence.Transcript, line string) string {
 			if m := consumerCount.FindStringSubmatch(line); m != nil && declaredWith(t, m[1], "x-single-active-consumer") {
@@ -55,7 +55,7 @@ var masks = []mask{
 			}
 			return line
 		}},
-	{"stream-available", sequence.Peer, compatibility,
+	{"stream-available", sequence.Peer, differencesPage,
 		"For a stream, `available` counts all messages after the receiver's position.",
 		func(t sequence.Transcript, line string) string {
 			if slices.ContainsFunc(t.Commands(), inexactEstimate.MatchString) && declaredWith(t, queueOf(line), `"stream"`) {
@@ -63,7 +63,7 @@ var masks = []mask{
 			}
 			return line
 		}},
-	{"classic-dead-letter-count", sequence.Peer, compatibility,
+	{"classic-dead-letter-count", sequence.Peer, differencesPage,
 		"A message that a classic queue dead-letters after a rejection has the `delivery-count` of its earlier failures",
 		func(t sequence.Transcript, line string) string {
 			if strings.Contains(line, `x-last-death-reason="rejected"`) && declaredWith(t, "q", `"classic"`) {
@@ -75,7 +75,7 @@ var masks = []mask{
 
 func sequenceRules() []sequence.Rule {
 	rules := []sequence.Rule{
-		{Name: "idle-sender", In: sequence.Peer, Matches: idleSenderDetached, Page: compatibility,
+		{Name: "idle-sender", In: sequence.Peer, Matches: idleSenderDetached, Page: differencesPage,
 			Quote: "Deleting a queue detaches all its senders."},
 		{Name: "interrupted-takeover", In: sequence.Peer, Matches: interruptedTakeover,
 			Reason: "RabbitMQ can stop delivering if a receiver leaves before it has taken over. In Trine, the active consumer continues."},
@@ -83,7 +83,7 @@ func sequenceRules() []sequence.Rule {
 			Reason: "RabbitMQ can omit the flow that reports a deactivation if the last outcome returns a message. Trine always sends it."},
 		{Name: "echo-at-closed-window", In: sequence.Peer, SameState: true, Matches: echoAtClosedWindow,
 			Reason: "A stream replies to echo at once if the session's window is exhausted, and RabbitMQ after the remaining deliveries. Both replies are correct."},
-		{Name: "redelivered-after-crash", In: sequence.Faults, SameState: true, Matches: redeliveredAfterCrash, Page: compatibility,
+		{Name: "redelivered-after-crash", In: sequence.Faults, SameState: true, Matches: redeliveredAfterCrash, Page: differencesPage,
 			Quote: "After a crash, `redelivered` can be set for some messages that were not delivered before."},
 	}
 	for _, m := range masks {

@@ -10,7 +10,7 @@ import (
 	"trine/tests/support/sequence"
 )
 
-const mqttPage, choicesPage = "docs/rabbitmq/MQTT.md", "docs/rabbitmq/MQTT-CONFORMANCE.md"
+const mqttPage, choicesPage = "docs/rabbitmq/MQTT.md", "docs/internals/MQTT-CONFORMANCE.md"
 
 // choice is a harmless difference from Mosquitto. Its function removes it from the last step's results.
 type choice struct {

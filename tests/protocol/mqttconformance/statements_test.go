@@ -88,7 +88,7 @@ func TestEachStatementIsAccountedForOnce(t *testing.T) {
 		}
 	}
 
-	manual, err := os.ReadFile("../../../docs/rabbitmq/MQTT-CONFORMANCE.md")
+	manual, err := os.ReadFile("../../../docs/internals/MQTT-CONFORMANCE.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 
 const (
 	compatibility = "docs/rabbitmq/COMPATIBILITY.md"
+	differences   = "docs/reference/RABBITMQ-DIFFERENCES.md"
 	always        = sequence.Peer | sequence.Faults | sequence.Release
 )
 
@@ -27,7 +28,7 @@ var (
 
 // rules lists the harmless differences first, so that a script continues if it can.
 var rules = []sequence.Rule{
-	{Name: "count-of-dead-letter", In: sequence.Peer, SameState: true, Page: compatibility, Quote: "A dead letter starts without `x-delivery-count`",
+	{Name: "count-of-dead-letter", In: sequence.Peer, SameState: true, Page: differences, Quote: "A dead letter starts without `x-delivery-count`",
 		Matches: func(t sequence.Transcript) bool {
 			rest := sequence.Step{Want: replace(t.Last().Want, countOfDeadLetter, "$2"), Got: replace(t.Last().Got, countOfDeadLetter, "$2")}
 			return containsLine(t.Last().Want, " count=", " death=") && (slices.Equal(rest.Want, rest.Got) || onlyReasonsDiffer(t, rest))
@@ -35,7 +36,7 @@ var rules = []sequence.Rule{
 	{Name: "reason-of-dead-letter", In: sequence.Peer, SameState: true,
 		Reason:  "Both reasons are true for a message that expires and exceeds a limit.",
 		Matches: func(t sequence.Transcript) bool { return onlyReasonsDiffer(t, t.Last()) }},
-	{Name: "redelivered-after-a-crash", In: sequence.Faults, SameState: true, Page: compatibility, Quote: "After a crash, `redelivered` can be set",
+	{Name: "redelivered-after-a-crash", In: sequence.Faults, SameState: true, Page: differences, Quote: "After a crash, `redelivered` can be set",
 		Matches: func(t sequence.Transcript) bool {
 			missing, _ := t.Last().Differences()
 			return t.Fault() == "kill" && !containsLine(missing, "redelivered") && equalExcept(t.Last(), redelivered, "")
@@ -91,18 +92,18 @@ var rules = []sequence.Rule{
 			_, extra := t.Last().Differences()
 			return c.Verb == "publish" && configured(t, c.Args[0], "type=quorum", "overflow=reject-publish-dlx") && containsLine(extra, "refused ")
 		}},
-	{Name: "limit-of-dead-letter", In: sequence.Peer, Page: compatibility, Quote: "A dead letter starts without `x-delivery-count`",
+	{Name: "limit-of-dead-letter", In: sequence.Peer, Page: differences, Quote: "A dead letter starts without `x-delivery-count`",
 		Matches: func(t sequence.Transcript) bool {
 			return requeues(t.Last()) && slices.ContainsFunc(t, func(s sequence.Step) bool {
 				return s.Rule == "count-of-dead-letter" && anyConfigured(t, queuesOf(s.Want, " death="), "delivery-limit")
 			})
 		}},
-	{Name: "strict-priorities", In: sequence.Peer, Page: compatibility, Quote: "Priorities are strict, as in RabbitMQ 4.3.",
+	{Name: "strict-priorities", In: sequence.Peer, Page: differences, Quote: "Priorities are strict, as in RabbitMQ 4.3.",
 		Matches: func(t sequence.Transcript) bool {
 			queue, want, got := firstReordered(t.Last())
 			return queue != "" && configured(t, queue, "type=quorum") && containsLine(t.Commands(), "priority=9") && !strings.Contains(want+got, "redelivered")
 		}},
-	{Name: "order-of-closed-consumers", In: sequence.Peer, Page: compatibility, Quote: "their messages return consumer by consumer",
+	{Name: "order-of-closed-consumers", In: sequence.Peer, Page: differences, Quote: "their messages return consumer by consumer",
 		Matches: func(t sequence.Transcript) bool {
 			queue, want, got := firstReordered(t.Last())
 			if queue == "" || !configured(t, queue, "type=quorum") || !strings.Contains(want, "redelivered") || !strings.Contains(got, "redelivered") {
@@ -111,18 +112,18 @@ var rules = []sequence.Rule{
 			first, second := lastConsumer(t, queue, want), lastConsumer(t, queue, got)
 			return first != second || first == queue+"/get" // RabbitMQ treats each basic.get as a consumer
 		}},
-	{Name: "requeue-into-full-queue", In: sequence.Peer, Page: compatibility, Quote: "requeued into a full queue reaches a waiting consumer",
+	{Name: "requeue-into-full-queue", In: sequence.Peer, Page: differences, Quote: "requeued into a full queue reaches a waiting consumer",
 		Matches: func(t sequence.Transcript) bool {
 			return requeues(t.Last()) && anyConfigured(t, queuesOf(t.Last().Got, " redelivered"), "max-length")
 		}},
-	{Name: "burst-at-the-limit", In: sequence.Peer | sequence.Faults, Page: compatibility, Quote: "A burst can exceed it by that credit",
+	{Name: "burst-at-the-limit", In: sequence.Peer | sequence.Faults, Page: differences, Quote: "A burst can exceed it by that credit",
 		Matches: func(t sequence.Transcript) bool {
 			missing, extra := t.Last().Differences()
 			burst := strings.Contains(t.Last().Command, " count=")
 			return burst && (containsLine(missing, "refused ") && containsLine(t.Commands(), "global=true") ||
 				containsLine(extra, "refused ") && (containsLine(t.Commands(), "message-ttl=0") || strings.Contains(t.Last().Command, "expiration=0")))
 		}},
-	{Name: "overtaking-of-a-full-channel", In: always, Page: compatibility, Quote: "Later messages can overtake them",
+	{Name: "overtaking-of-a-full-channel", In: always, Page: differences, Quote: "Later messages can overtake them",
 		Matches: func(t sequence.Transcript) bool {
 			queue, _, _ := firstReordered(t.Last())
 			missing, extra := t.Last().Differences()
@@ -152,7 +153,7 @@ var rules = []sequence.Rule{
 					len(queuesOf(extra, "/"+channel)) > len(queuesOf(missing, "/"+channel))
 			})
 		}},
-	{Name: "dropped-messages-of-closed-consumers", In: sequence.Peer, Page: compatibility, Quote: "their messages return consumer by consumer",
+	{Name: "dropped-messages-of-closed-consumers", In: sequence.Peer, Page: differences, Quote: "their messages return consumer by consumer",
 		Matches: func(t sequence.Transcript) bool { // the order decides what a limit drops, and the order of the dead letters
 			return slices.ContainsFunc([]string{"q1", "q2", "q3"}, func(queue string) bool {
 				drops := configured(t, queue, "max-length") || configured(t, queue, "message-ttl=0") || configured(t, queue, "delivery-limit")
@@ -179,12 +180,12 @@ var rules = []sequence.Rule{
 			c := sequence.Parse(t.Last().Command)
 			return c.Verb == "policy" && c.Has("overflow") && slices.Contains(differingQueues(t.Last()), c.Args[0])
 		}},
-	{Name: "prefetch-of-automatic-consumer", In: sequence.Peer, Page: compatibility, Quote: "A prefetch does not apply to consumers with automatic",
+	{Name: "prefetch-of-automatic-consumer", In: sequence.Peer, Page: differences, Quote: "A prefetch does not apply to consumers with automatic",
 		Matches: func(t sequence.Transcript) bool {
 			_, extra := t.Last().Differences()
 			return strings.Contains(t.Last().Command, " count=") && anyConfigured(t, queuesOf(extra, "-auto "), "type=quorum")
 		}},
-	{Name: "priority-of-active-consumer", In: sequence.Peer, Page: compatibility, Quote: "one with a higher `x-priority` takes over",
+	{Name: "priority-of-active-consumer", In: sequence.Peer, Page: differences, Quote: "one with a higher `x-priority` takes over",
 		Matches: func(t sequence.Transcript) bool { return differsWithConsumerPriorities(t, "type=classic") }},
 	{Name: "resumed-active-consumer", In: sequence.Peer,
 		Reason: "The active consumer resumes at once if its replacement leaves. RabbitMQ 4.2 resumes it after its acknowledgments.",
@@ -192,19 +193,19 @@ var rules = []sequence.Rule{
 			missing, _ := t.Last().Differences()
 			return len(queuesOf(missing, "")) == 0 && differsWithConsumerPriorities(t, "type=quorum")
 		}},
-	{Name: "commit-to-deleted-queue", In: sequence.Peer, Page: compatibility, Quote: "`tx.commit` succeeds if a queue was deleted",
+	{Name: "commit-to-deleted-queue", In: sequence.Peer, Page: differences, Quote: "`tx.commit` succeeds if a queue was deleted",
 		Matches: func(t sequence.Transcript) bool {
 			return t.Last().Command == "commit t" && containsLine(t.Last().Want, "t ", " closed with ") &&
 				(containsLine(t.Commands(), "delete q") || containsLine(t.Commands(), "declare q", "auto-delete"))
 		}},
-	{Name: "commit-to-redeclared-queue", In: sequence.Peer, Page: compatibility, Quote: "RabbitMQ 3.10 routes it to the new queue.",
+	{Name: "commit-to-redeclared-queue", In: sequence.Peer, Page: differences, Quote: "RabbitMQ 3.10 routes it to the new queue.",
 		Matches: func(t sequence.Transcript) bool {
 			_, extra := t.Last().Differences()
 			queues := differingQueues(t.Last())
 			return t[0].Command == "mirror" && t.Last().Command == "commit t" && len(queues) > 0 && len(queuesOf(extra, "")) == 0 &&
 				!slices.ContainsFunc(queues, func(queue string) bool { return !redeclaredInTransaction(t, queue) })
 		}},
-	{Name: "acknowledgment-of-failed-commit", In: sequence.Peer, Page: compatibility, Quote: "In RabbitMQ, a failed commit can consume a message.",
+	{Name: "acknowledgment-of-failed-commit", In: sequence.Peer, Page: differences, Quote: "In RabbitMQ, a failed commit can consume a message.",
 		Matches: func(t sequence.Transcript) bool {
 			step := t.Last()
 			if step.Command != "commit t" || !containsLine(step.Want, "t channel closed") || !containsLine(step.Got, "t channel closed") {
@@ -228,13 +229,13 @@ var rules = []sequence.Rule{
 		}},
 	{Name: "expiry-behind-older-messages", In: sequence.Peer, Page: compatibility, Quote: "A message expires wherever it is in its queue.",
 		Matches: expiresBehindOlderMessages},
-	{Name: "requeue-into-full-priority-queue", In: sequence.Peer, Page: compatibility, Quote: "unless one with a higher priority does",
+	{Name: "requeue-into-full-priority-queue", In: sequence.Peer, Page: differences, Quote: "unless one with a higher priority does",
 		Matches: func(t sequence.Transcript) bool {
 			queue, _, _ := firstReordered(t.Last())
 			return queue != "" && requeues(t.Last()) && configured(t, queue, "max-priority") && configured(t, queue, "max-length") &&
 				surplus(t.Last(), queue) > 0
 		}},
-	{Name: "priorities-of-a-burst", In: sequence.Peer, Page: compatibility, Quote: "A priority queue sorts messages that arrive together",
+	{Name: "priorities-of-a-burst", In: sequence.Peer, Page: differences, Quote: "A priority queue sorts messages that arrive together",
 		Matches: func(t sequence.Transcript) bool {
 			queue, want, got := firstReordered(t.Last())
 			return queue != "" && configured(t, queue, "max-priority") && ready(t[len(t)-2].Want)[queue] == "0" &&
@@ -247,7 +248,7 @@ var rules = []sequence.Rule{
 	{Name: "dead-letter-for-a-closing-channel", In: sequence.Peer,
 		Reason:  "In RabbitMQ, a dead letter can reach a consumer of the closing channel, which returns it unread. Trine leaves it in the queue.",
 		Matches: deadLetterMetClosingChannel},
-	{Name: "dead-letters-at-the-limit", In: sequence.Peer, Page: compatibility, Quote: "A burst can exceed it by that credit",
+	{Name: "dead-letters-at-the-limit", In: sequence.Peer, Page: differences, Quote: "A burst can exceed it by that credit",
 		Matches: func(t sequence.Transcript) bool {
 			queues := differingQueues(t.Last())
 			if len(queues) != 1 || !configured(t, queues[0], "overflow=reject-publish") || !containsLine(t.Commands(), "dead-letter="+queues[0]) {
@@ -262,9 +263,9 @@ var rules = []sequence.Rule{
 				return containsLine(t.Commands(), "consume "+channel+" "+queues[0]) && excess <= perCredit*globalPrefetch(t, channel)
 			})
 		}},
-	{Name: "burst-for-a-limited-automatic-consumer", In: sequence.Peer, Page: compatibility, Quote: "takes only that many messages at a time",
+	{Name: "burst-for-a-limited-automatic-consumer", In: sequence.Peer, Page: differences, Quote: "takes only that many messages at a time",
 		Matches: burstExceedsGlobalPrefetch},
-	{Name: "prefetch-after-uncommitted-acknowledgment", In: sequence.Peer, Page: compatibility, Quote: "if the prefetch was set after the acknowledgment",
+	{Name: "prefetch-after-uncommitted-acknowledgment", In: sequence.Peer, Page: differences, Quote: "if the prefetch was set after the acknowledgment",
 		Matches: func(t sequence.Transcript) bool {
 			missing, extra := t.Last().Differences()
 			withheld := queuesOf(missing, "/t")

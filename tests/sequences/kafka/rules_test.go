@@ -12,7 +12,10 @@ import (
 	"trine/tests/support/sequence"
 )
 
-const manual = "docs/kafka/COMPATIBILITY.md"
+const (
+	manual      = "docs/kafka/COMPATIBILITY.md"
+	differences = "docs/reference/KAFKA-DIFFERENCES.md"
+)
 
 var rules = []sequence.Rule{{
 	Name: "arbitrary-leader", In: sequence.Peer,
@@ -23,7 +26,7 @@ var rules = []sequence.Rule{{
 			len(missing) == 1 && contains(t, `settle`) && equalWithout(` leader members=[23] skip=true`, missing, extra)
 	},
 }, {
-	Name: "unused-group-is-forgotten", In: sequence.Peer | sequence.Faults, Page: manual, SameState: true,
+	Name: "unused-group-is-forgotten", In: sequence.Peer | sequence.Faults, Page: differences, SameState: true,
 	Quote: "A group that has no offsets and has never had members can be forgotten at once",
 	Matches: func(t sequence.Transcript) bool {
 		return slices.Contains(t.Last().Got, "no offsets") && differs(t, `delete-(group|offset).*`, ``, `GROUP_ID_NOT_FOUND`)
@@ -49,7 +52,7 @@ var rules = []sequence.Rule{{
 		return want != "" && got != "" && numbers(got)[0] < numbers(want)[0]
 	},
 }, {
-	Name: "subscription-before-rebalance", In: sequence.Peer, Page: manual,
+	Name: "subscription-before-rebalance", In: sequence.Peer, Page: differences,
 	Quote: "OffsetDelete refuses a topic as soon as a classic member has subscribed to it.",
 	Matches: func(t sequence.Transcript) bool {
 		if !differs(t, `delete-offset .*`, `(no offsets)?`, `(no offsets;)?GROUP_SUBSCRIBED_TO_TOPIC`) {
@@ -67,13 +70,13 @@ var rules = []sequence.Rule{{
 			matches(`.*delivery=[45].*`, strings.Join(want, ";"))
 	},
 }, {
-	Name: "share-start-before-acknowledgment", In: sequence.Peer, Page: manual, SameState: true,
+	Name: "share-start-before-acknowledgment", In: sequence.Peer, Page: differences, SameState: true,
 	Quote: "Kafka reports -1 until the first acknowledgment.",
 	Matches: func(t sequence.Transcript) bool {
 		return differs(t, `share-offsets`, `start=-1 lag=-1 ok`, `start=\d+ lag=\d+ ok`)
 	},
 }, {
-	Name: "share-start-lags", In: sequence.Peer, Page: manual, SameState: true,
+	Name: "share-start-lags", In: sequence.Peer, Page: differences, SameState: true,
 	Quote: "Kafka reports the start offset of an earlier acknowledgment",
 	Matches: func(t sequence.Transcript) bool {
 		if !differs(t, `share-offsets`, `start=\d+ lag=\d+ ok`, `start=\d+ lag=\d+ ok`) {
@@ -84,7 +87,7 @@ var rules = []sequence.Rule{{
 		return behind > 0 && (extraLag == 0 || contains(t, `trim .*`) && extraLag > 0 && extraLag <= behind)
 	},
 }, {
-	Name: "share-start-deleted-after-reset", In: sequence.Peer, Page: manual, SameState: true,
+	Name: "share-start-deleted-after-reset", In: sequence.Peer, Page: differences, SameState: true,
 	Quote: "A share group's start offset and lag are current.",
 	Matches: func(t sequence.Transcript) bool {
 		start := logStart(t, "t/0")
@@ -92,7 +95,7 @@ var rules = []sequence.Rule{{
 			numbers(t.Last().Want[0])[0] < start && numbers(t.Last().Got[0])[0] == start
 	},
 }, {
-	Name: "share-latest-skips", In: sequence.Peer, Page: manual,
+	Name: "share-latest-skips", In: sequence.Peer, Page: differences,
 	Quote: "a share group does not skip records when a leader changes or its last member disconnects",
 	Matches: func(t sequence.Transcript) bool {
 		want, got := t.Last().Want, t.Last().Got
@@ -101,7 +104,7 @@ var rules = []sequence.Rule{{
 			(len(want) == 0 || numbers(got[0])[0] < numbers(want[0])[0])
 	},
 }, {
-	Name: "static-member-rolls-back", In: sequence.Peer, Page: manual,
+	Name: "static-member-rolls-back", In: sequence.Peer, Page: differences,
 	Quote: "If a static classic member replaces the last member that uses the consumer protocol, the group rebalances.",
 	Matches: func(t sequence.Transcript) bool {
 		c, classic := sequence.Parse(t.Last().Command), func(line string) bool { return strings.HasPrefix(line, "group classic") }
@@ -116,7 +119,7 @@ var rules = []sequence.Rule{{
 		return differs(t, `produce .* by=[xy]\b.*`, `in transaction: true`, `in transaction: false`)
 	},
 }, {
-	Name: "stable-offset-below-start", In: sequence.Peer, Page: manual, SameState: true,
+	Name: "stable-offset-below-start", In: sequence.Peer, Page: differences, SameState: true,
 	Quote: "The last stable offset is never below the start of a partition.",
 	Matches: func(t sequence.Transcript) bool {
 		want, got := t.Last().Want, t.Last().Got
@@ -128,13 +131,13 @@ var rules = []sequence.Rule{{
 			numbers(want[0])[0] < logStart(t, firstArgument(t)) && numbers(got[0])[0] == logStart(t, firstArgument(t))
 	},
 }, {
-	Name: "search-returns-deleted-record", In: sequence.Peer, Page: manual, SameState: true,
+	Name: "search-returns-deleted-record", In: sequence.Peer, Page: differences, SameState: true,
 	Quote: "A search by timestamp never returns a deleted record.",
 	Matches: func(t sequence.Transcript) bool {
 		return differs(t, `list .* time=max .*`, `offset=\d+ .*`, `offset=.*`) && numbers(t.Last().Want[0])[0] < logStart(t, firstArgument(t))
 	},
 }, {
-	Name: "share-delivers-deleted-record", In: sequence.Peer, Page: manual,
+	Name: "share-delivers-deleted-record", In: sequence.Peer, Page: differences,
 	Quote: "A share group never receives a record after DeleteRecords has deleted it.",
 	Matches: func(t sequence.Transcript) bool {
 		want, got, start := t.Last().Want, t.Last().Got, logStart(t, "t/0")
@@ -154,7 +157,7 @@ var rules = []sequence.Rule{{
 		return differs(t, `produce .* skip=.* stale=true.*`, `INVALID_PRODUCER_EPOCH`, `OUT_OF_ORDER_SEQUENCE_NUMBER`)
 	},
 }, {
-	Name: "fenced-producer-aborts-nothing", In: sequence.Peer, Page: manual,
+	Name: "fenced-producer-aborts-nothing", In: sequence.Peer, Page: differences,
 	Quote: "An InitProducerId request with an outdated epoch does not affect the open transaction.",
 	Matches: func(t sequence.Transcript) bool {
 		return differs(t, `init \w+ resume=true stale=true`, `transaction CompleteAbort`, `transaction Ongoing`)

@@ -11,16 +11,19 @@ import (
 	"trine/tests/support/sequence"
 )
 
-const manual = "docs/rocketmq/COMPATIBILITY.md"
+const (
+	manual      = "docs/rocketmq/COMPATIBILITY.md"
+	differences = "docs/reference/ROCKETMQ-DIFFERENCES.md"
+)
 
 var rules = []sequence.Rule{
 	{
-		Name: "missing-queue", In: sequence.Peer, Page: manual, SameState: true,
+		Name: "missing-queue", In: sequence.Peer, Page: differences, SameState: true,
 		Quote:   "A request for a queue that does not exist fails with SYSTEM_ERROR or TOPIC_NOT_EXIST.",
 		Matches: anyOf(differs("send|pull|pop", "code (16|29)", "code (1|17)"), differs("offset|range", "code (22|0 offset=0)", "code (1|17)")),
 	},
 	{
-		Name: "commit-to-missing-queue", In: sequence.Peer, Page: manual,
+		Name: "commit-to-missing-queue", In: sequence.Peer, Page: differences,
 		Quote:   "RocketMQ returns INVALID_PARAMETER for a send or a pull, and accepts requests for offsets.",
 		Matches: differs("commit", "code 0", "code 1"),
 	},
@@ -30,7 +33,7 @@ var rules = []sequence.Rule{
 		Matches: differs(`pull . %\w+%.`, "code (16|19 nextBeginOffset=0 minOffset=0 maxOffset=0)", "code 17"),
 	},
 	{
-		Name: "removed-queue", In: sequence.Peer, Page: manual,
+		Name: "removed-queue", In: sequence.Peer, Page: differences,
 		Quote:   "A consumer can still pull, pop and acknowledge the messages of a queue beyond `readQueueNums`.",
 		Matches: anyOf(differs("pull|pop", "code 29", `code (0|19|21|210)\b.*|[mw]\d.*|committed \d`), differs("ack|extend|release", "code 13", `code 0|[mw]\d.*`)),
 	},
@@ -49,7 +52,7 @@ var rules = []sequence.Rule{
 		Matches: differs("send", "code (0|29)|queue .*|transaction .*", "code 16"),
 	},
 	{
-		Name: "no-match-at-the-end", In: sequence.Peer, Page: manual, SameState: true,
+		Name: "no-match-at-the-end", In: sequence.Peer, Page: differences, SameState: true,
 		Quote:   "If a filter skips all remaining messages of a queue, a pull returns PULL_NOT_FOUND instead of PULL_RETRY_IMMEDIATELY.",
 		Matches: equalAfter("pull", replacement{`^code 20 `, "code 19 "}),
 	},
@@ -66,12 +69,12 @@ var rules = []sequence.Rule{
 		Matches: equalAfter("pull|read", realTopic),
 	},
 	{
-		Name: "highest-delay-level", In: sequence.Peer, Page: manual, SameState: true,
+		Name: "highest-delay-level", In: sequence.Peer, Page: differences, SameState: true,
 		Quote:   "the message's property `DELAY` keeps the requested level",
 		Matches: equalAfter("pull|read", realTopic, highestLevel),
 	},
 	{
-		Name: "time-of-dead-letter", In: sequence.Peer, Page: manual, SameState: true,
+		Name: "time-of-dead-letter", In: sequence.Peer, Page: differences, SameState: true,
 		Quote:   "The dead letter of a scheduled message does not have the property `TIMER_DELIVER_MS`.",
 		Matches: equalAfter("pull|read", realTopic, highestLevel, replacement{`(at %DLQ%.*) TIMER_DELIVER_MS`, "$1"}),
 	},
@@ -95,7 +98,7 @@ var rules = []sequence.Rule{
 	},
 	{
 		// The session cannot receive the announcement right after the reset if the group may not pull.
-		Name: "unannounced-reset", In: sequence.Peer | sequence.Release, Page: manual,
+		Name: "unannounced-reset", In: sequence.Peer | sequence.Release, Page: differences,
 		Quote: "A pull from the new offset succeeds, whereas RocketMQ 5 responds with PULL_OFFSET_MOVED.",
 		Matches: func(t sequence.Transcript) bool {
 			c := sequence.Parse(t.Last().Command)
@@ -104,14 +107,14 @@ var rules = []sequence.Rule{
 		},
 	},
 	{
-		Name: "delivery-count-restarts", In: sequence.Peer, Page: manual,
+		Name: "delivery-count-restarts", In: sequence.Peer, Page: differences,
 		Quote: "After a deletion or an offset reset, an ordered pop group counts a message's deliveries from zero.",
 		Matches: func(t sequence.Transcript) bool {
 			return equalAfter("pop o|release o", replacement{`reconsumed=\d`, ""})(t) && hasCommands(t, "pop o .*", "delete .|delete-group o|reset o .*")
 		},
 	},
 	{
-		Name: "pop-after-deletion", In: sequence.Peer, Page: manual,
+		Name: "pop-after-deletion", In: sequence.Peer, Page: differences,
 		Quote: "RocketMQ keeps ordered queues blocked and redelivers retries if the name is used again.",
 		Matches: func(t sequence.Transcript) bool {
 			c := sequence.Parse(t.Last().Command)

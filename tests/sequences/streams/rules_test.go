@@ -11,16 +11,16 @@ import (
 	"trine/tests/support/sequence"
 )
 
-const compatibility = "docs/rabbitmq/COMPATIBILITY.md"
+const differencesPage = "docs/reference/RABBITMQ-DIFFERENCES.md"
 
 var rules = []sequence.Rule{
 	{Name: "deletion-after-offset-request", In: sequence.Peer, SameState: true, Matches: deletionAfterOffsetRequest,
 		Reason: "RabbitMQ also notifies connections that have only stored or queried an offset. They have no publisher or subscription to recover."},
 	{Name: "publisher-of-missing-stream", In: sequence.Peer, SameState: true, Matches: publisherOfMissingStream,
 		Reason: "The request has two errors, a missing stream and an ID that is in use, and each broker reports one."},
-	{Name: "committed-chunk", In: sequence.Peer, SameState: true, Matches: committedChunkIsLastMessage, Page: compatibility,
+	{Name: "committed-chunk", In: sequence.Peer, SameState: true, Matches: committedChunkIsLastMessage, Page: differencesPage,
 		Quote: "`committed_chunk_id` and `last_chunk_id` are the offset of the last message."},
-	{Name: "invalid-argument", In: sequence.Peer, Matches: invalidArgumentRefused, Page: compatibility,
+	{Name: "invalid-argument", In: sequence.Peer, Matches: invalidArgumentRefused, Page: differencesPage,
 		Quote: "Creating a stream with a negative `max-length-bytes` or an invalid `max-age` fails with code 17."},
 	{Name: "deleted-partition", In: sequence.Peer, Matches: activeMemberAfterDeletedPartition,
 		Reason: "Trine renumbers the remaining partitions, and RabbitMQ does not. Each partition has one active consumer either way."},
