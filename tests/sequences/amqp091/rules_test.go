@@ -41,7 +41,7 @@ var rules = []sequence.Rule{
 			missing, _ := t.Last().Differences()
 			return t.Fault() == "kill" && !containsLine(missing, "redelivered") && equalExcept(t.Last(), redelivered, "")
 		}},
-	{Name: "converted-queue", In: sequence.Faults, SameState: true, Page: compatibility, Quote: "convert a classic queue to a quorum queue while it is in use",
+	{Name: "converted-queue", In: sequence.Faults, SameState: true, Page: differences, Quote: "convert a classic queue to a quorum queue while it is in use",
 		Matches: func(t sequence.Transcript) bool {
 			return t.Fault() == "mode" && t[0].Command == "mirror" && equalExcept(t.Last(), deliveryCount, "")
 		}},
