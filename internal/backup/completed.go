@@ -13,7 +13,8 @@ import (
 
 // Completed reports a complete backup of the whole cluster. Only the client knows that it has stored one.
 type Completed struct {
-	Begun int64 `json:"begun" required:"true" minimum:"1" doc:"when the backup began"`
+	Begun  int64 `json:"begun" required:"true" minimum:"1" doc:"when the backup began"`
+	Manual bool  `json:"manual,omitempty" doc:"whether a person made it; it is then recorded only if an earlier one was"`
 }
 
 // clockSkew is how far the node that has created a backup may be ahead of this one.
@@ -25,7 +26,8 @@ func (s *Server) planCompleted(_ *httpjson.Request, _ httpjson.None, c Completed
 	}
 	cluster := s.c.Cluster()
 	op := &operation.Op[Completed]{Result: c}
-	if core.Stamp(c.Begun) > monitor.LastBackup(cluster) {
+	// After the first record, the status expects a backup every day. One backup by hand must not cause that.
+	if last := monitor.LastBackup(cluster); core.Stamp(c.Begun) > last && (last != 0 || !c.Manual) {
 		op.Add(func(ctx context.Context) error {
 			return front.AwaitUpdate(ctx, cluster, func(tx *front.Tx) error {
 				tx.Overwrite(monitor.RecordBackup(core.Stamp(c.Begun)))

@@ -80,7 +80,8 @@ func (s *Server) write(ctx context.Context, choice Choice, w io.Writer, compress
 	reserved, _ := s.o.Budget.Account().ReserveUpTo(memory.Backup, 0, 2*remoteReadBytes) // reads in flight and being written
 	defer reserved.Release()
 	b.remoteBytes = reserved.Bytes() / 2
-	b.contents.Begin = archive.Begin{At: s.stamp(), Release: s.o.Release, Only: choice.words()}
+	id, _ := s.c.Cluster().Get(reconcile.ClusterIDKey)
+	b.contents.Begin = archive.Begin{At: s.stamp(), Release: s.o.Release, Only: choice.words(), Cluster: string(id.Value)}
 	if choice.LocalOnly {
 		b.contents.Only = append(b.contents.Only, localMessages)
 	}

@@ -16,6 +16,7 @@ type Report struct {
 	Begun    time.Time `json:"begun"`
 	Ended    time.Time `json:"ended"`
 	Release  string    `json:"release"`
+	Cluster  string    `json:"cluster,omitempty" doc:"the ID of the cluster that was backed up"`
 	Only     []string  `json:"only,omitempty" doc:"the selection, unless the whole cluster was backed up"`
 	Contents []Summary `json:"contents"`
 	Messages int64     `json:"messages"`
@@ -28,7 +29,7 @@ type Report struct {
 // NewReport returns the Report for a backup's index.
 func NewReport(c *archive.Contents) *Report {
 	r := &Report{Begun: time.UnixMilli(int64(c.At)).UTC(), Ended: time.UnixMilli(int64(c.Ended)).UTC(),
-		Release: c.Release, Only: c.Only, Contents: Summarize(c), Lacks: append([]string{}, Lacks(c)...)}
+		Release: c.Release, Cluster: c.Cluster, Only: c.Only, Contents: Summarize(c), Lacks: append([]string{}, Lacks(c)...)}
 	for i := range r.Contents {
 		r.Messages += r.Contents[i].Messages
 	}

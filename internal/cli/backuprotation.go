@@ -11,6 +11,7 @@ import (
 	"trine/internal/backup"
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/util/english"
 )
 
 // recordBackup tells the cluster about a complete backup of everything, so that its status can report when they stop.
@@ -18,14 +19,14 @@ func (c *client) recordBackup(path string, r *backup.Report) {
 	if len(r.Only) > 0 || len(r.Lacks) > 0 || path == "-" { // the reader of a pipe may store nothing
 		return
 	}
-	err := c.Call(http.MethodPut, "backup/last", nil, backup.Completed{Begun: r.Begun.UnixMilli()}, nil)
+	err := c.Call(http.MethodPut, "backup/last", nil, backup.Completed{Begun: r.Begun.UnixMilli(), Manual: term.Asked()}, nil)
 	if err != nil && !remote.NotFound(err) { // a node of the previous release keeps no record
 		term.Warn("the backup is complete, but the cluster's status does not show it: %v", err)
 	}
 }
 
 // removeOldBackups verifies the file newest, and then removes the backups in its directory that are older than the last
-// keep complete ones. It leaves files that have another selection, were named by the user, or cannot be read.
+// keep complete ones. It leaves files that were named by the user or cannot be read, and those that newest cannot replace.
 func removeOldBackups(newest string, keep int, notices io.Writer) error {
 	verified, err := openVerifiedBackup(newest, nil)
 	if err != nil {
@@ -40,7 +41,7 @@ func removeOldBackups(newest string, keep int, notices io.Writer) error {
 	if err != nil {
 		return err
 	}
-	complete := 1
+	complete, foreign := 1, 0
 	for _, path := range slices.Backward(paths) {
 		// A later name belongs to an overlapping run. If the two runs removed each other's files, no backup might remain.
 		if path >= newest || !backup.IsFileName(filepath.Base(path)) {
@@ -49,9 +50,11 @@ func removeOldBackups(newest string, keep int, notices io.Writer) error {
 		switch old, err := look(path); {
 		case err != nil:
 			term.Warn("keeping %s, which cannot be read: %v", path, err)
-		case !slices.Equal(old.Only, model.Only):
+		case old.Cluster != model.Cluster:
+			foreign++
+		case !slices.Equal(old.Only, model.Only), omitsHistory(model.Report) && !omitsHistory(old.Report):
 		case complete < keep:
-			if len(old.Lacks) == 0 {
+			if len(old.Lacks) == 0 && omitsHistory(old.Report) == omitsHistory(model.Report) {
 				complete++
 			}
 		default:
@@ -61,5 +64,13 @@ func removeOldBackups(newest string, keep int, notices io.Writer) error {
 			fmt.Fprintf(notices, "Removed %s.\n", path)
 		}
 	}
+	if foreign > 0 {
+		fmt.Fprintf(notices, "Kept %s of another cluster or an earlier release.\n", english.Count(foreign, "backup"))
+	}
 	return nil
+}
+
+// omitsHistory reports whether a backup lacks messages because of --local-only.
+func omitsHistory(r *backup.Report) bool {
+	return slices.ContainsFunc(r.Contents, func(s backup.Summary) bool { return s.Omitted > 0 })
 }

@@ -13,6 +13,7 @@ type Begin struct {
 	At      core.Stamp
 	Release string   // of the program that wrote it
 	Only    []string // what was chosen; none: all
+	Cluster string   // the cluster's ID; may be empty
 }
 
 // Fields describes it.
@@ -20,6 +21,7 @@ func (b *Begin) Fields(c *wire.Coder) {
 	wire.Int(c, 1, &b.At)
 	c.Text(2, &b.Release)
 	c.Texts(3, &b.Only)
+	c.Text(4, &b.Cluster)
 }
 
 // Stream says what a stream is. Owner is not among it: what a connection or a run of a node owns ends with that.
