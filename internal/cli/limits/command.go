@@ -29,11 +29,13 @@ var quotaKinds = map[string]quota.Kind{produceRate: quota.Produced, consumeRate:
 // known lists the limits for each flag that selects a tenant.
 var known = map[string][]string{
 	"user":  {"max-connections", "max-channels", produceRate, consumeRate},
-	"vhost": {"max-connections", "max-queues", limits.MaxBytes},
-	"topic": {limits.MaxPartitions, limits.MaxBytes},
+	"vhost": {"max-connections", "max-queues", limits.MaxBytes, limits.MaxPublishRate},
+	"topic": limits.OfTopics,
 }
 
-func isSize(limit string) bool { return limit == limits.MaxBytes || quotaKinds[limit] != "" }
+func isSize(limit string) bool {
+	return limit == limits.MaxBytes || limit == limits.MaxPublishRate || quotaKinds[limit] != ""
+}
 
 // Command returns trine limit.
 func Command() *cobra.Command {

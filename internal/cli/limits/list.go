@@ -12,7 +12,7 @@ import (
 	"trine/internal/service/limits"
 )
 
-// row is a limit. The use of a rate is not known.
+// row is a limit. The use of a Kafka quota is not known.
 type row struct {
 	limits.Limit
 	Used *int64 `json:"used,omitempty"`

@@ -47,6 +47,7 @@ func Plan(ctx context.Context, providers []Provider, r Request) (steps operation
 	if len(r.Sections) == 0 {
 		return steps, Invalid("the document has no sections")
 	}
+	r.NewPartitions = map[string]int{}
 	for _, p := range providers {
 		more, err := p.Plan(ctx, r)
 		if err != nil {

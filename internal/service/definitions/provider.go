@@ -35,4 +35,7 @@ type Request struct {
 	// Prune deletes the objects that a section lacks, if the document has that section. It never deletes messages: an
 	// object that can store some is kept, with a warning.
 	Prune bool
+
+	// NewPartitions counts the partitions that the earlier providers will create, by the pattern of a limit. Plan creates it.
+	NewPartitions map[string]int
 }

@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -26,6 +27,7 @@ const (
 type Usage struct {
 	Bytes       map[string]int64 `json:"bytes,omitempty"`       // in the queues and partitions that it leads, by tenant.String
 	Connections map[string]int64 `json:"connections,omitempty"` // of Kafka and RocketMQ clients, by user
+	Rates       map[string]int64 `json:"rates,omitempty"`       // in bytes per second on the busiest node, by tenant.String
 }
 
 // Limiter enforces limits on one node. It is safe for concurrent use. A nil Limiter limits nothing.
@@ -34,31 +36,22 @@ type Limiter struct {
 	gate  *auth.Gate
 	nodes *auth.Nodes
 
-	full atomic.Pointer[map[core.StreamID]error] // nil while no tenant is at its limit
+	rules  atomic.Pointer[map[core.StreamID]rule] // nil while no writes are limited
+	meters map[string]*meter                      // by tenant.String; only measure uses it
 
 	accounts atomic.Pointer[accounts]
 
-	mu          sync.Mutex
-	connections map[string]int64 // on this node, of all users
-	bytes       map[string]int64 // on this node
-	remote      Usage
+	mu           sync.Mutex
+	connections  map[string]int64 // on this node, of all users
+	bytes, rates map[string]int64 // on this node
+	delayed      map[delayedWrite]int64
+	remote       Usage
 }
 
 // New returns a Limiter, which measures nothing until Run is called.
 func New(c front.Core, gate *auth.Gate, call auth.Call) *Limiter {
-	return &Limiter{core: c, gate: gate, nodes: auth.NewNodes(c.Cluster(), call), connections: map[string]int64{}}
-}
-
-// CheckWrite returns an error of the kind core.Full if a client's new message for a stream must be refused. It is cheap
-// enough for each message.
-func (l *Limiter) CheckWrite(id core.StreamID) error {
-	if l == nil {
-		return nil
-	}
-	if full := l.full.Load(); full != nil {
-		return (*full)[id]
-	}
-	return nil
+	return &Limiter{core: c, gate: gate, nodes: auth.NewNodes(c.Cluster(), call), connections: map[string]int64{},
+		delayed: map[delayedWrite]int64{}}
 }
 
 // Connect counts a Kafka or RocketMQ connection of a local user until release is called, or returns an error if the
@@ -107,7 +100,7 @@ func (l *Limiter) limitedAccounts() []auth.Account {
 // LocalUsage returns this node's part of the usage.
 func (l *Limiter) LocalUsage() Usage {
 	l.mu.Lock()
-	u := Usage{l.bytes, maps.Clone(l.connections)}
+	u := Usage{l.bytes, maps.Clone(l.connections), l.rates}
 	l.mu.Unlock()
 	maps.DeleteFunc(u.Connections, func(user string, _ int64) bool {
 		_, set := l.connectionLimit(user)
@@ -130,46 +123,78 @@ func (l *Limiter) Run(ctx context.Context) {
 	}
 }
 
-// measure updates the usage and the set of full streams. A node that does not respond counts as unused, because its
-// clients and leaderships soon move to the others.
+// measure updates the usage and the rules. A node that does not respond counts as unused, because its clients and
+// leaderships soon move to the others.
 func (l *Limiter) measure(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	cluster := l.core.Cluster()
 	streams := map[*tenant][]*core.Stream{}
 	for _, t := range append(readTenants(cluster, VHost), readTenants(cluster, Topics)...) {
-		if _, set := t.limit(MaxBytes); set {
-			streams[&t] = t.streams(l.core.Streams())
+		_, stores := t.limit(MaxBytes)
+		_, paces := t.limit(MaxPublishRate)
+		if stores || paces {
+			streams[&t] = append(t.streams(l.core.Streams()), t.delayStores(l.core.Streams())...)
 		}
 	}
 	bytes, err := l.measureBytes(ctx, streams)
 	if err != nil {
 		return
 	}
-	remote := Usage{map[string]int64{}, map[string]int64{}}
+	remote := Usage{map[string]int64{}, map[string]int64{}, map[string]int64{}}
 	if len(streams) > 0 || len(l.limitedAccounts()) > 0 {
 		parts, _ := monitor.Gather[Usage](ctx, cluster, l.nodes, UsagePath)
 		for _, part := range parts {
 			add(remote.Bytes, part.V.Bytes)
 			add(remote.Connections, part.V.Connections)
-		}
-	}
-	l.mu.Lock()
-	l.bytes, l.remote = bytes, remote
-	l.mu.Unlock()
-	full := map[core.StreamID]error{}
-	for t, own := range streams {
-		if limit, _ := t.limit(MaxBytes); bytes[t.String()]+remote.Bytes[t.String()] >= limit {
-			err := core.Fail("publish", core.Full, "the limit of %d bytes for the %s is reached (%s)", limit, t, MaxBytes)
-			for _, s := range own {
-				full[s.ID] = err
+			for name, rate := range part.V.Rates {
+				remote.Rates[name] = max(remote.Rates[name], rate)
 			}
 		}
 	}
-	if len(full) == 0 {
-		l.full.Store(nil)
+	rates := map[string]int64{}
+	for name, m := range l.meters {
+		rates[name] = m.take()
+	}
+	l.mu.Lock()
+	l.bytes, l.rates, l.remote = bytes, rates, remote
+	l.mu.Unlock()
+	l.updateRules(streams, bytes, remote.Bytes)
+}
+
+// updateRules replaces the rules, given the bytes that each tenant stores on this node and on the others.
+func (l *Limiter) updateRules(streams map[*tenant][]*core.Stream, local, remote map[string]int64) {
+	rules, meters := map[core.StreamID]rule{}, map[string]*meter{}
+	for t, own := range streams {
+		name := t.String()
+		var full error
+		limit, counted := t.limit(MaxBytes)
+		stored := local[name] + remote[name]
+		if counted && stored >= limit {
+			full = core.Fail("publish", core.Full, "the limit of %d bytes for the %s is reached (%s)", limit, t, MaxBytes)
+		}
+		if rate, _ := t.limit(MaxPublishRate); rate > 0 {
+			meters[name] = l.meters[name]
+			if m := meters[name]; m == nil || m.rate != rate {
+				meters[name] = &meter{rate: rate, refusal: core.Fail("publish", core.Full,
+					"the limit of %d bytes per second for the %s is reached (%s); retry later", rate, t, MaxPublishRate)}
+			}
+		}
+		for _, s := range own {
+			r := rules[s.ID]
+			r.counted, r.full = r.counted || counted, cmp.Or(r.full, full)
+			r.overdrawn = r.overdrawn || full != nil && stored/overdraftFactor >= limit
+			if m := meters[name]; m != nil {
+				r.meters = append(r.meters, m)
+			}
+			rules[s.ID] = r
+		}
+	}
+	l.meters = meters
+	if len(rules) == 0 {
+		l.rules.Store(nil)
 	} else {
-		l.full.Store(&full)
+		l.rules.Store(&rules)
 	}
 }
 
@@ -195,6 +220,7 @@ func (l *Limiter) measureBytes(ctx context.Context, streams map[*tenant][]*core.
 			sizes[all[i].Stream] = size(&all[i])
 		}
 	}
+	l.addDelayed(sizes, l.core.Cluster().Now().Wall)
 	for t, own := range streams {
 		var sum int64
 		for _, s := range own {

@@ -40,6 +40,8 @@ func (l *Limiter) List() []Limit {
 			switch name {
 			case MaxBytes:
 				one.Used = local.Bytes[t.String()] + remote.Bytes[t.String()]
+			case MaxPublishRate:
+				one.Used = max(local.Rates[t.String()], remote.Rates[t.String()])
 			case MaxPartitions, maxQueues:
 				one.Used = int64(len(t.streams(l.core.Streams())))
 			}
@@ -72,7 +74,7 @@ func (l *Limiter) Warnings() (warnings []monitor.Warning) {
 	for _, one := range l.List() {
 		if one.Max > 0 && one.Used >= one.Max && len(warnings) < warningsMax {
 			warnings = append(warnings, monitor.Warning{Kind: "limit_reached", Text: fmt.Sprintf(
-				"%s of %s is reached (%d of %d), so more is refused; see trine limit list", one.Limit, describe(one.Kind, one.Name), one.Used, one.Max)})
+				"%s of %s is reached (%d of %d), so more is refused or delayed; see trine limit list", one.Limit, describe(one.Kind, one.Name), one.Used, one.Max)})
 		}
 	}
 	return warnings

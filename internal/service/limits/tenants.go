@@ -10,6 +10,8 @@ import (
 	"trine/internal/front"
 	"trine/internal/front/interop"
 	"trine/internal/front/interop/sharing"
+	"trine/internal/service/definitions"
+	"trine/internal/service/impact"
 )
 
 // The kinds of tenants.
@@ -21,8 +23,9 @@ const (
 
 // The limits that this package enforces, besides auth.ConnectionsMax.
 const (
-	MaxBytes      = "max-bytes"
-	MaxPartitions = "max-partitions"
+	MaxBytes       = "max-bytes"
+	MaxPartitions  = "max-partitions"
+	MaxPublishRate = "max-publish-rate" // in bytes per second on each node
 
 	maxQueues = "max-queues"
 )
@@ -35,6 +38,7 @@ const (
 	vhostLimitsPrefix = "amqp/l/"
 	vhostUsagePrefix  = "amqp/n/"
 	vhostQueuesPrefix = "amqp/q/"
+	vhostDelaysPrefix = "amqp/d/"
 )
 
 // tenant is a virtual host or a topic prefix with its limits. A negative value means no limit.
@@ -91,6 +95,14 @@ func (t *tenant) streams(streams front.Streams) (all []*core.Stream) {
 	return all
 }
 
+// delayStores returns the streams in which the exchanges of a virtual host keep their delayed messages.
+func (t *tenant) delayStores(streams front.Streams) []*core.Stream {
+	if t.kind != VHost {
+		return nil
+	}
+	return streams.List(vhostDelaysPrefix + escapeVHost(t.name) + "/")
+}
+
 // hasPartition reports whether a stream is a partition of one of the tenant's topics. Internal topics belong to no
 // tenant, because consumers need them.
 func (t *tenant) hasPartition(s *core.Stream) bool {
@@ -109,12 +121,11 @@ func ReservePartitions(tx *front.Tx, c front.Core, example string, count int) er
 		key, used, guarded := partitionsPrefix+strings.TrimSuffix(t.name, "*"), 0, false
 		if tx != nil {
 			tx.Depend(key) // before the count, which must not be older
-			used = t.countDefined(tx.Changes())
+			used = t.countNew(c.Streams(), tx.Changes())
 			guarded = used > 0
 		}
 		if used += len(t.streams(c.Streams())); int64(used+count) > limit {
-			return core.Fail("add partitions", core.Full, "the %s have %d partitions, and %d more would exceed their limit of %d (%s)",
-				&t, used, count, limit, MaxPartitions)
+			return t.tooManyPartitions(used, count)
 		}
 		if tx != nil && !guarded {
 			tx.Put(key, fmt.Append(nil, used+count, c.Cluster().Now().Wall))
@@ -123,9 +134,37 @@ func ReservePartitions(tx *front.Tx, c front.Core, example string, count int) er
 	return nil
 }
 
-func (t *tenant) countDefined(changes []core.Change) (count int) {
+// CheckDefinitions returns an error of the kind core.Full if the partitions that some items of a file create would exceed
+// a limit, together with those of the earlier calls for the same request.
+func CheckDefinitions(r definitions.Request, c front.Core, items []*impact.Item) error {
+	for _, t := range readTenants(c.Cluster(), Topics) {
+		limit, set := t.limit(MaxPartitions)
+		if !set {
+			continue
+		}
+		count := r.NewPartitions[t.name]
+		for _, item := range items {
+			count += t.countNew(c.Streams(), item.Puts)
+		}
+		if used := len(t.streams(c.Streams())); count > 0 && int64(used+count) > limit {
+			return t.tooManyPartitions(used, count)
+		}
+		if r.NewPartitions != nil {
+			r.NewPartitions[t.name] = count
+		}
+	}
+	return nil
+}
+
+func (t *tenant) tooManyPartitions(used, count int) error {
+	return core.Fail("add partitions", core.Full, "the %s have %d partitions, and %d more would exceed their limit of %d (%s)",
+		t, used, count, t.limits[MaxPartitions], MaxPartitions)
+}
+
+// countNew returns how many of the tenant's partitions some changes create.
+func (t *tenant) countNew(streams front.Streams, changes []core.Change) (count int) {
 	for i := range changes {
-		if d := changes[i].Define; d != nil && t.hasPartition(&core.Stream{Definition: *d}) {
+		if d := changes[i].Define; d != nil && t.hasPartition(&core.Stream{Definition: *d}) && streams.Lookup(d.Name) == nil {
 			count++
 		}
 	}

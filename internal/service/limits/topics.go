@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,7 +20,7 @@ import (
 
 // Changes sets the limits that it names. A nil value removes one.
 type Changes struct {
-	Limits map[string]*int64 `json:"limits" required:"true" doc:"max-bytes and max-partitions; null removes a limit"`
+	Limits map[string]*int64 `json:"limits" required:"true" doc:"max-bytes, max-partitions and max-publish-rate; null removes a limit"`
 }
 
 type topicsQuery struct {
@@ -47,9 +48,15 @@ func (l *Limiter) Routes() []httpjson.Route {
 
 var topicPattern = regexp.MustCompile(`^[\w.%|-]{0,249}\*$`)
 
-// CheckVersion returns an error if the cluster may have nodes that do not enforce a limit.
-func CheckVersion(c front.Cluster, limit string) error {
-	if c.Version() < core.SafeDefaultsVersion {
+// OfTopics lists the limits that topics can have.
+var OfTopics = []string{MaxBytes, MaxPartitions, MaxPublishRate}
+
+// CheckValue returns an error if one of OfTopics cannot be set to a value, for topics or a virtual host.
+func CheckValue(c front.Cluster, limit string, value int64) error {
+	switch {
+	case limit == MaxPublishRate && value == 0:
+		return core.Fail("set limit", core.Invalid, "%s must be at least 1; to refuse all messages, set %s=0", limit, MaxBytes)
+	case c.Version() < core.SafeDefaultsVersion: // older nodes would not enforce it
 		return core.NeedsVersion("set "+limit, core.SafeDefaultsVersion)
 	}
 	return nil
@@ -63,13 +70,15 @@ func (l *Limiter) planTopics(pattern string, changes map[string]*int64) ([]*impa
 	}
 	for name, value := range changes {
 		switch {
-		case name != MaxBytes && name != MaxPartitions:
-			return nil, core.Fail(op, core.Invalid, "unknown limit %q (use %s or %s)", name, MaxBytes, MaxPartitions)
+		case !slices.Contains(OfTopics, name):
+			return nil, core.Fail(op, core.Invalid, "unknown limit %q (use %s)", name, strings.Join(OfTopics, ", "))
 		case value == nil:
 		case *value < 0:
 			return nil, core.Fail(op, core.Invalid, "%s must not be negative", name)
-		case CheckVersion(l.core.Cluster(), name) != nil:
-			return nil, CheckVersion(l.core.Cluster(), name)
+		default:
+			if err := CheckValue(l.core.Cluster(), name, *value); err != nil {
+				return nil, err
+			}
 		}
 	}
 	prefix := strings.TrimSuffix(pattern, "*")
@@ -142,7 +151,7 @@ func (l *Limiter) Export(context.Context, definitions.Request) (map[string]any, 
 func (l *Limiter) Plan(ctx context.Context, r definitions.Request) (operation.Steps, error) {
 	var all []*impact.Item
 	replace := func(e *entry) error {
-		changes := map[string]*int64{MaxBytes: nil, MaxPartitions: nil}
+		changes := map[string]*int64{MaxBytes: nil, MaxPartitions: nil, MaxPublishRate: nil}
 		for name, value := range e.Limits {
 			changes[name] = &value
 		}

@@ -2,11 +2,14 @@ package settings
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"trine/internal/protocol/rabbitmq/operations"
+	"trine/internal/service/limits"
 	"trine/tests/support/nodes"
 )
 
@@ -15,7 +18,8 @@ func limitTables() []table {
 	return []table{
 		limitTable("vhost-limits", operations.VHostLimits, connections,
 			row{setting: "max-queues", value: 1, probe: allowsOnlyOne(amqp.PreconditionFailed, declareExclusiveQueue)},
-			row{setting: "max-bytes", value: 1, probe: slowly(refusesMessages)}),
+			row{setting: "max-bytes", value: 1, probe: slowly(refusesMessages)},
+			row{setting: "max-publish-rate", value: 1000, probe: slowly(delaysMessages)}),
 		limitTable("user-limits", operations.UserLimits, connections,
 			row{setting: "max-channels", value: 1, probe: allowsOnlyOne(amqp.NotAllowed, openChannel)}),
 	}
@@ -78,5 +82,17 @@ func refusesMessages(o *object) bool {
 			check(err)
 		}
 		return err != nil
+	})
+}
+
+// delaysMessages detects that a node soon reports that it slows the publishers of a virtual host.
+func delaysMessages(o *object) bool {
+	channel := o.newChannel(o.name)
+	queue := must(channel.QueueDeclare("", false, false, true, false, nil)).Name
+	return o.happens(4*time.Second, func() bool {
+		check(o.publish(channel, "", queue, strings.Repeat("x", 1500)))
+		var all limits.List
+		check(o.api("GET", "trine/v1/limits", nil, &all))
+		return slices.ContainsFunc(all.Items, func(l limits.Limit) bool { return l.Name == o.name && l.Used >= l.Max })
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -55,6 +56,18 @@ func TestTenantsAreLimited(t *testing.T) {
 	t.Run("bytes in queues", func(t *testing.T) { testQueueByteLimit(t, c) })
 	t.Run("unacknowledged bytes", func(t *testing.T) { testUnacknowledgedBytes(t, c) })
 	t.Run("connections", func(t *testing.T) { testConnectionLimit(t, c) })
+	t.Run("with other tenants", func(t *testing.T) {
+		tests := map[string]func(*testing.T, cluster){"unacknowledged writes": testUnacknowledgedWrites, "delayed bytes": testDelayedBytes,
+			"partitions of definitions": testPartitionsOfDefinitions}
+		for protocol := range rateSenders {
+			tests["rate of "+protocol] = func(t *testing.T, c cluster) { testPublishRate(t, c, protocol) }
+		}
+		var running sync.WaitGroup // they mostly wait
+		for name, test := range tests {
+			running.Go(func() { t.Run(name, func(t *testing.T) { test(t, c) }) })
+		}
+		running.Wait()
+	})
 	t.Run("definitions", func(t *testing.T) {
 		c.run(t, "trine limit set --for-user app kafka-produce-rate=2MB")
 		c.awaitOutput(t, "trine limit list | grep rate", "app")
@@ -99,9 +112,7 @@ func testTopicByteLimit(t *testing.T, c cluster) {
 	}
 	c.awaitOutput(t, "trine status", `max-bytes of topics "shop-*" is reached`)
 	time.Sleep(2 * time.Second) // until every node has measured
-	sender := rocketmqtest.Client{T: t, Conn: nodes.Must(net.Dial("tcp", c.Address(2, "broker")))(t)}
-	defer sender.Conn.Close()
-	if response := sender.Produce("shop-sms", 0, "", "late"); !strings.Contains(string(response.Remark), "max-bytes") {
+	if response := c.rocketMQ(t).Produce("shop-sms", 0, "", "late"); !strings.Contains(string(response.Remark), "max-bytes") {
 		t.Errorf("RocketMQ: got the code %d and %q, want a refusal", response.Code, response.Remark)
 	}
 	stored := make(chan error, 1)

@@ -19,12 +19,15 @@ func (c *Conn) quotaUser() string { return cmp.Or(c.session.Who.QualifiedName(),
 func (r *Request) ChargeMutations(partitions int, strictFrom int16) error {
 	c := r.conn
 	refused, wait := c.server.cfg.Quotas.Mutate(r.Now().Mono, c.quotaUser(), r.ClientID, partitions, r.Version >= strictFrom)
-	r.throttle = max(r.throttle, wait)
+	r.Throttle(wait)
 	if refused {
 		return errcode.Errorf(errcode.ThrottlingQuotaExceeded, "The throttling quota has been exceeded.")
 	}
 	return nil
 }
+
+// Throttle mutes the connection for at least a given time after the request's response.
+func (r *Request) Throttle(wait core.Time) { r.throttle = max(r.throttle, wait) }
 
 // limitConnectionRate closes a new connection after a delay if its IP address has exceeded connection_creation_rate.
 func (c *Conn) limitConnectionRate() {
@@ -38,7 +41,7 @@ func (c *Conn) limitConnectionRate() {
 // throttle charges a request to the client's quotas. If one is exceeded, it puts the throttle time into the response, and
 // mutes the connection for that long.
 func (c *Conn) throttle(r *Request) {
-	if c.closed || !c.server.cfg.Quotas.Some() {
+	if c.closed || r.throttle == 0 && !c.server.cfg.Quotas.Some() {
 		return
 	}
 	wait := c.charge(c.w.Now().Mono, r) / core.Millisecond * core.Millisecond
@@ -64,7 +67,7 @@ func (c *Conn) throttle(r *Request) {
 func (c *Conn) charge(now core.Time, r *Request) core.Time {
 	quotas, user, wait := c.server.cfg.Quotas, c.quotaUser(), r.throttle
 	if r.Key == kmsg.Produce {
-		wait = quotas.Use(now, quota.Produced, user, r.ClientID, float64(r.Size))
+		wait = max(wait, quotas.Use(now, quota.Produced, user, r.ClientID, float64(r.Size)))
 	} else if records, ok := r.response.(RecordsResponse); ok {
 		wait = quotas.Use(now, quota.Fetched, user, r.ClientID, float64(records.RecordBytes()))
 	}

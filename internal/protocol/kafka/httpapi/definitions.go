@@ -14,6 +14,7 @@ import (
 	"trine/internal/service/definitions"
 	"trine/internal/service/httpjson"
 	"trine/internal/service/impact"
+	"trine/internal/service/limits"
 	"trine/internal/service/operation"
 )
 
@@ -109,6 +110,9 @@ func (d Definitions) topics(r definitions.Request, steps *operation.Steps) (item
 		items = append(items, item)
 		return err
 	})
+	if err == nil {
+		err = limits.CheckDefinitions(r, d.Node.Core, items)
+	}
 	if err == nil && r.Prunes(topicSection) {
 		for _, t := range d.Topics.All() {
 			if isDefined(t) && !names[t.Name] {

@@ -52,7 +52,7 @@ func (p *request) prepare(b *batch) int16 {
 	if p.acks == 0 && b.stream.Role != core.RoleOwn {
 		return errcode.NotEnoughReplicas
 	}
-	if err := p.service.Node.Limits.CheckWrite(b.stream.ID); err != nil {
+	if err := p.applyLimits(b); err != nil {
 		b.noMemory, b.message = true, err.Error()
 		return errcode.NotEnoughReplicas // every client retries it, and knows that the batch was not stored
 	}
@@ -69,6 +69,22 @@ func (p *request) prepare(b *batch) int16 {
 		}
 	}
 	return errcode.None
+}
+
+// applyLimits throttles the connection, or returns an error, if the tenant of a batch's topic has reached a limit.
+func (p *request) applyLimits(b *batch) (err error) {
+	limiter := p.service.Node.Limits
+	if !limiter.Active() {
+		return nil
+	}
+	var pause core.Time
+	if p.acks == 0 {
+		pause, err = limiter.AdmitUnacknowledged(p.Now().Mono, b.stream.ID, len(b.data))
+	} else if err = limiter.CheckWrite(b.stream.ID); err == nil {
+		pause = limiter.Charge(p.Now().Mono, b.stream.ID, len(b.data))
+	}
+	p.Throttle(pause)
+	return err
 }
 
 // newAppend returns the append for a batch. Its token is the batch's position in the request.

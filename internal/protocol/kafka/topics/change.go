@@ -110,6 +110,9 @@ func (m *Manager) PlanAlteration(tx *front.Tx, a Alteration) (map[string]string,
 	}
 	if current := len(t.Partitions); a.Partitions != 0 && a.Partitions != current {
 		added, err := m.PlanPartitions(&next, a.Name, a.Partitions, nil)
+		if err == nil {
+			err = m.ReservePartitions(tx, a.Name, a.Partitions-current)
+		}
 		if err != nil {
 			return nil, err
 		}

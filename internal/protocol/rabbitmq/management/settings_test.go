@@ -59,7 +59,7 @@ var probes = map[string]probe{
 // testedWithClients are settings that act on routing, delivery or logins. The tests in amqp/clients cover them.
 var testedWithClients = []string{"alternate-exchange", "x-priority", "x-consumer-timeout", "x-stream-offset", "x-stream-filter",
 	"x-stream-match-unfiltered", "max-connections", "max-queues", "max-channels", "vhost-limits",
-	"max-bytes", // tests/operation/api
+	"max-bytes", "max-publish-rate", // tests/operation/api
 	"policy", "operator_policy",
 	"shovel", "federation-upstream", "federation-upstream-set", "federation-upstream-pattern"} // tests/migration/shovels, tests/migration/federation
 

@@ -395,6 +395,7 @@ func (p *Publisher) Append(a core.Append, messages, size int, done func(core.App
 		}
 		ch.published.sizes.One(len(a.Records[i].Value))
 	}
+	c.Flow.LimitRate(c.wire.Now().Mono, q, size)
 	p.published += uint64(messages)
 	ch.counter.Add(topology.Published, messages)
 	ch.published.routed += uint64(messages)

@@ -18,7 +18,7 @@ import (
 // The limits that users and virtual hosts may have.
 var (
 	UserLimits  = []string{auth.ConnectionsMax, auth.ChannelsMax}
-	VHostLimits = []string{topology.ConnectionsMax, topology.QueuesMax, limits.MaxBytes}
+	VHostLimits = []string{topology.ConnectionsMax, topology.QueuesMax, limits.MaxBytes, limits.MaxPublishRate}
 )
 
 // LimitsComponent is the component of the runtime parameter that is another name for a virtual host's limits.
@@ -37,7 +37,11 @@ func (l Limits) Subject() operation.Change {
 
 // NoLimits returns the request that removes all limits of a virtual host.
 func NoLimits(vhost string) Limits {
-	return Limits{vhost, map[string]*int{topology.ConnectionsMax: nil, topology.QueuesMax: nil, limits.MaxBytes: nil}}
+	l := Limits{vhost, map[string]*int{}}
+	for _, name := range VHostLimits {
+		l.Values[name] = nil
+	}
+	return l
 }
 
 // DecodeLimits reads the value of a vhost-limits parameter. With replace, the request removes the limits that it omits.
@@ -71,7 +75,7 @@ func CheckLimit(ofUser bool, name string, value any, isNumber bool) error {
 	}
 	if !slices.Contains(known, name) {
 		return refuse("Unrecognised terms [{<<%q>>,%s}] in %s", name, apijson.Erlang(value), term).
-			Explain(core.Invalid, "unknown limit %q (use %s)", name, strings.Join(known, " or "))
+			Explain(core.Invalid, "unknown limit %q (use %s)", name, strings.Join(known, ", "))
 	} else if !isNumber {
 		return refuse("%s should be a number, actually was %s", name, apijson.Erlang(value))
 	}
@@ -102,9 +106,11 @@ func SetLimits(s *Session, mode Mode, all ...Limits) (*Op, error) {
 		if !t.hasVHost(l.VHost) {
 			return s.noVHost(l.VHost)
 		}
-		if l.Values[limits.MaxBytes] != nil {
-			if err := limits.CheckVersion(s.Cluster(), limits.MaxBytes); err != nil {
-				return err
+		for _, name := range []string{limits.MaxBytes, limits.MaxPublishRate} {
+			if value := l.Values[name]; value != nil {
+				if err := limits.CheckValue(s.Cluster(), name, int64(*value)); err != nil {
+					return err
+				}
 			}
 		}
 		h, _ := s.Front.View().Host(l.VHost)

@@ -15,6 +15,7 @@ import (
 	"trine/internal/protocol/rocketmq/topology"
 	"trine/internal/service/definitions"
 	"trine/internal/service/impact"
+	"trine/internal/service/limits"
 	"trine/internal/service/monitor"
 	"trine/internal/service/operation"
 )
@@ -116,6 +117,9 @@ func (d Definitions) Plan(ctx context.Context, r definitions.Request) (steps ope
 	plan := topicPlan{Operations: d.Operations}
 	topics, err := definitions.EachNamed(r, topicSection, func(e *topicEntry) string { return e.Name },
 		func(e *topicEntry) error { return d.planTopic(ctx, &plan, e) })
+	if err == nil {
+		err = limits.CheckDefinitions(r, d.Core, plan.items)
+	}
 	if err != nil {
 		return steps, err
 	}

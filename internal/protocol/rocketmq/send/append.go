@@ -75,9 +75,6 @@ func (s *Session) append(p pendingSend, records []core.Record) {
 		return
 	}
 	err := s.service.Available.CheckWritable(p.queue, stream)
-	if err == nil && p.origin == 0 {
-		err = s.service.Node.Limits.CheckWrite(stream.ID)
-	}
 	if err == nil {
 		err = s.parkIfStalled(&p, stream)
 	}

@@ -68,7 +68,8 @@ type Session struct {
 	free    []uint32      // the unused indexes in pending
 
 	stalled        map[*topology.Queue]*stalledQueue
-	checksForStall bool // checkStalls is scheduled
+	checksForStall bool      // checkStalls is scheduled
+	pausedUntil    core.Time // see pause
 }
 
 // NewSession returns the session of a new connection.
@@ -348,7 +349,7 @@ func (s *Session) sendOne(now core.Now, h *header, q *topology.Queue) {
 	if strings.HasPrefix(q.Topic, topology.RetryPrefix) {
 		p.origin = core.OriginMoved
 	}
-	if !s.divert(now, h, p, q, &m) {
+	if s.applyLimits(p, q) && !s.divert(now, h, p, q, &m) {
 		p.queue = q
 		s.append(p, m.RecordIn(&s.arena))
 	}
@@ -382,7 +383,9 @@ func (s *Session) sendBatch(h *header, q *topology.Queue) {
 	default:
 		p := s.newSend(q, len(records))
 		p.queue = q
-		s.append(p, records)
+		if s.applyLimits(p, q) {
+			s.append(p, records)
+		}
 	}
 }
 

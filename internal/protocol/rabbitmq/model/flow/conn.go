@@ -43,6 +43,7 @@ type Conn struct {
 	charges           charges
 	transactionMemory transactionMemory
 	stallCheckAt      core.Time // see watchStalls; 0 if no check is due
+	pausedUntil       core.Time // see LimitRate; 0 if the connection is not paused
 }
 
 // NewConn returns the flow control for a connection that collects its messages in b.
@@ -66,12 +67,24 @@ func (c *Conn) Publish(now core.Time, q *topology.Queue, r *core.Record, u batch
 		return nil, err
 	}
 	if g := c.Admit(q, r, u); g != nil {
+		if c.node.Limits.Active() {
+			c.LimitRate(now, q, r.SizeBound())
+		}
 		return g, nil
 	}
 	if unconfirmed {
 		c.logDropped(q, 1, ErrQueueDown)
 	}
 	return nil, ErrQueueDown
+}
+
+// LimitRate counts bytes for a queue against the rate of its virtual host, and pauses the connection if that is exceeded.
+func (c *Conn) LimitRate(now core.Time, q *topology.Queue, bytes int) {
+	if pause := c.node.Limits.Charge(now, q.Stream.ID, bytes); pause > 0 {
+		c.pausedUntil = now + pause
+		c.wire.TickAt(c.pausedUntil)
+		c.updateHold()
+	}
 }
 
 // checkQueue blocks the connection if a queue lacks disk space or memory. It returns an error if the current message
@@ -159,11 +172,15 @@ func (c *Conn) Tick(now core.Time) {
 	c.checkAlarms(now)
 	c.checkTransactionWait(now)
 	c.checkStalls(now)
+	if c.pausedUntil != 0 && now >= c.pausedUntil {
+		c.pausedUntil = 0
+		c.updateHold()
+	}
 }
 
 // NextTick returns when to call Tick, or 0 for never.
 func (c *Conn) NextTick() (next core.Time) {
-	for _, t := range [...]core.Time{c.alarm.lowMemoryAt, c.alarm.recheckAt, c.transactionMemory.deadline, c.stallCheckAt} {
+	for _, t := range [...]core.Time{c.alarm.lowMemoryAt, c.alarm.recheckAt, c.transactionMemory.deadline, c.stallCheckAt, c.pausedUntil} {
 		if t != 0 && (next == 0 || t < next) {
 			next = t
 		}
@@ -211,4 +228,6 @@ func (c *Conn) HoldInput(on bool) {
 	c.updateHold()
 }
 
-func (c *Conn) updateHold() { c.wire.Hold(c.alarm.inputHeld || !c.client.IsClosed() && c.Parked()) }
+func (c *Conn) updateHold() {
+	c.wire.Hold(c.alarm.inputHeld || !c.client.IsClosed() && (c.Parked() || c.pausedUntil != 0))
+}

@@ -1,0 +1,178 @@
+//go:build full
+
+package api
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	amqp "github.com/rabbitmq/amqp091-go"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"trine/internal/drill/mqttclient"
+	"trine/internal/protocol/rocketmq/wire"
+	"trine/tests/support/nodes"
+	"trine/tests/support/rocketmqtest"
+)
+
+// A sender stores a message of messageBytes, or waits until it can.
+type sender func() error
+
+const messageBytes = 50_000
+
+var messageBody = strings.Repeat("x", messageBytes)
+
+func (c cluster) amqpChannel(t *testing.T, vhost string) *amqp.Channel {
+	t.Helper()
+	connection := nodes.Must(amqp.Dial("amqp://guest:guest@" + c.Address(2, "amqp") + "/" + vhost))(t)
+	t.Cleanup(func() { connection.Close() })
+	channel := nodes.Must(connection.Channel())(t)
+	check(t, channel.Confirm(false))
+	return channel
+}
+
+func (c cluster) rocketMQ(t *testing.T) *rocketmqtest.Client {
+	t.Helper()
+	client := &rocketmqtest.Client{T: t, Conn: nodes.Must(net.Dial("tcp", c.Address(2, "broker")))(t)}
+	t.Cleanup(func() { client.Conn.Close() })
+	return client
+}
+
+var errNacked = errors.New("the message was nacked")
+
+func publishConfirmed(channel *amqp.Channel, exchange, key string, headers amqp.Table) error {
+	confirmation, err := channel.PublishWithDeferredConfirm(exchange, key, false, false, amqp.Publishing{Headers: headers, Body: []byte(messageBody)})
+	if err == nil && !confirmation.Wait() {
+		return errNacked
+	}
+	return err
+}
+
+// rateSenders return a sender for a tenant, whose virtual host has a queue and whose prefix has a topic of each protocol.
+var rateSenders = map[string]func(t *testing.T, c cluster, tenant string) sender{
+	"amqp": func(t *testing.T, c cluster, tenant string) sender {
+		channel := c.amqpChannel(t, tenant)
+		return func() error { return publishConfirmed(channel, "", "orders", nil) }
+	},
+	"mqtt": func(t *testing.T, c cluster, tenant string) sender {
+		check(t, c.amqpChannel(t, tenant).QueueBind("orders", "orders", "amq.topic", false, nil))
+		session := mqttclient.Session{ID: tenant, VHost: tenant}
+		t.Cleanup(nodes.Must(session.Connect(t.Context(), c.Address(2, "mqtt")))(t).Disconnect)
+		return func() error {
+			return session.PublishAndWait(t.Context(), mqttclient.Message{Topic: "orders", Payload: []byte(messageBody), QoS: 1})
+		}
+	},
+	"kafka": func(t *testing.T, c cluster, tenant string) sender {
+		c.run(t, "trine topic create "+tenant+" --partitions 1")
+		producer := c.kafka(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+		return func() error {
+			return producer.ProduceSync(t.Context(), &kgo.Record{Topic: tenant, Value: []byte(messageBody)}).FirstErr()
+		}
+	},
+	"rocketmq": func(t *testing.T, c cluster, tenant string) sender {
+		c.run(t, "trine topic create "+tenant+" --protocol rocketmq --queues 1")
+		producer := c.rocketMQ(t)
+		return func() error {
+			for {
+				switch response := producer.Produce(tenant, 0, "", messageBody); response.Code {
+				case wire.Success:
+					return nil
+				case wire.SystemBusy:
+					time.Sleep(20 * time.Millisecond)
+				default:
+					return errors.New(string(response.Remark))
+				}
+			}
+		}
+	},
+}
+
+// testPublishRate checks that a tenant is slowed to its rate and named by the status, and that no message fails.
+func testPublishRate(t *testing.T, c cluster, protocol string) {
+	const rate, messages = 10 * messageBytes, 40
+	tenant := "fast-" + protocol
+	c.run(t, fmt.Sprintf(`trine vhost create %[1]s; trine queue create orders --vhost %[1]s
+		trine limit set --vhost %[1]s max-publish-rate=%[2]d; trine limit set --topic '%[1]s*' max-publish-rate=%[2]d`, tenant, rate))
+	defer c.run(t, fmt.Sprintf("trine limit delete --vhost %[1]s max-publish-rate; trine limit delete --topic '%[1]s*' max-publish-rate", tenant))
+	send := rateSenders[protocol](t, c, tenant)
+	poll.Eventually(t, func() error {
+		for range 20 {
+			check(t, send())
+		}
+		if status := c.run(t, "trine status || true"); !strings.Contains(status, `"`+tenant) {
+			return fmt.Errorf("the status does not name the tenant: %s", status)
+		}
+		return nil
+	})
+	start := time.Now()
+	for range messages {
+		check(t, send())
+	}
+	// One second's worth can be sent at once, and a connection pauses only after its message.
+	if took, least := time.Since(start), 2500*time.Millisecond; took < least {
+		t.Errorf("sending the messages of 4 seconds took %v, want at least %v", took, least)
+	}
+}
+
+// testUnacknowledgedWrites checks that a producer that cannot learn of a refusal is slowed at max-bytes.
+func testUnacknowledgedWrites(t *testing.T, c cluster) {
+	c.run(t, `trine topic create blind-log --partitions 1; trine topic create blind-sms --protocol rocketmq --queues 1
+		trine limit set --topic 'blind-*' max-bytes=1MB`)
+	defer c.run(t, "trine limit delete --topic 'blind-*' max-bytes")
+	rocketMQ := c.rocketMQ(t)
+	rocketmqtest.WantCode(t, rocketMQ.Produce("blind-sms", 0, "", strings.Repeat("x", 1_100_000)), wire.Success)
+	c.awaitOutput(t, "trine status", `max-bytes of topics "blind-*" is reached`)
+	time.Sleep(2 * time.Second) // until every node has measured
+
+	kafka := c.kafka(t, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0))
+	start := time.Now()
+	for _, text := range []string{"first", "second"} {
+		check(t, kafka.ProduceSync(t.Context(), &kgo.Record{Topic: "blind-log", Value: []byte(text)}).FirstErr())
+		rocketMQ.Send(wire.SendMessage, wire.FlagOneway, rocketmqtest.Fields{"topic": "blind-sms", "queueId": "0"}, text)
+		for _, topic := range []string{"blind-log", "blind-sms --protocol rocketmq"} {
+			c.awaitOutput(t, "trine consume "+topic+" | cut -c1-10", text)
+			if took := time.Since(start); text == "second" && took < 9*time.Second {
+				t.Errorf("%s has its second message after %v, want a pause of 10s", topic, took)
+			}
+		}
+	}
+}
+
+// testDelayedBytes checks that messages count against max-bytes before they are due.
+func testDelayedBytes(t *testing.T, c cluster) {
+	c.run(t, `trine vhost create later; trine limit set --vhost later max-bytes=200kB
+		trine topic create timer --protocol rocketmq --queues 1; trine limit set --topic 'timer*' max-bytes=200kB
+		trine topic create level --protocol rocketmq --queues 1; trine limit set --topic 'level*' max-bytes=200kB`)
+	defer c.run(t, "trine vhost delete later --yes; trine limit delete --topic 'timer*' max-bytes; trine limit delete --topic 'level*' max-bytes")
+	channel, rocketMQ := c.amqpChannel(t, "later"), c.rocketMQ(t)
+	check(t, channel.ExchangeDeclare("later", "x-delayed-message", true, false, false, false, amqp.Table{"x-delayed-type": "fanout"}))
+	poll.Eventually(t, func() error {
+		if err := publishConfirmed(channel, "later", "", amqp.Table{"x-delay": 3_600_000}); !errors.Is(err, errNacked) {
+			return fmt.Errorf("publish to a delaying exchange: got %v, want a nack", err)
+		}
+		return nil
+	})
+	for topic, delay := range map[string]string{"timer": "TIMER_DELAY_SEC\x013600\x02", "level": "DELAY\x0118\x02"} {
+		poll.Eventually(t, func() error {
+			if response := rocketMQ.Produce(topic, 0, delay, messageBody); !strings.Contains(string(response.Remark), "max-bytes") {
+				return fmt.Errorf("send to %s: got the code %d and %q, want a refusal", topic, response.Code, response.Remark)
+			}
+			return nil
+		})
+	}
+}
+
+// testPartitionsOfDefinitions checks that a file is refused whole if its topics exceed a limit only together.
+func testPartitionsOfDefinitions(t *testing.T, c cluster) {
+	c.run(t, "trine limit set --topic 'file-*' max-partitions=8")
+	defer c.run(t, "trine limit delete --topic 'file-*' max-partitions")
+	file := t.TempDir() + "/topics.yaml"
+	check(t, os.WriteFile(file, []byte(`kafka_topics: [{name: file-a, partitions: 3}, {name: file-b, partitions: 3}]
+rocketmq_topics: [{name: file-c, queues: 1}]`), 0o600))
+	c.awaitOutput(t, "trine definitions apply --dry-run "+file, "9 more would exceed their limit of 8")
+}
