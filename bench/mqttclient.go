@@ -25,6 +25,10 @@ type mqttClient struct {
 }
 
 func dialMQTT(ctx context.Context, address, id string, clean bool) (*mqttClient, error) {
+	return dialMQTTAs(ctx, address, id, clean, "guest", "guest")
+}
+
+func dialMQTTAs(ctx context.Context, address, id string, clean bool, user, password string) (*mqttClient, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
@@ -32,7 +36,7 @@ func dialMQTT(ctx context.Context, address, id string, clean bool) (*mqttClient,
 	c := &mqttClient{TCPConn: conn.(*net.TCPConn), in: bufio.NewReader(conn)}
 	_ = c.SetLinger(0) // otherwise, closed connections use up the local ports
 	connect := wire.Connect{Version: wire.V311, CleanStart: clean, KeepAlive: uint16(mqttKeepAlive.Seconds()), ClientID: id,
-		Username: wire.Some("guest"), Password: wire.Some([]byte("guest"))}
+		Username: wire.Some(user), Password: wire.Some([]byte(password))}
 	var ack wire.Connack
 	body, err := c.request(connect.Append(nil), wire.TypeConnack)
 	if err == nil {

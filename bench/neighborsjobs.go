@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -80,6 +79,10 @@ var neighborJobs = []*neighborJob{
 		restartsPeer: true},
 	{name: "fanout", peer: "rabbitmq", what: "one message per second to 10,000 classic queues", setup: fanOut, restartsPeer: true},
 	{name: "list", peer: "rabbitmq", what: "list 5,000 classic queues with their counts every 2 s", setup: listQueues, restartsPeer: true},
+	{name: "flood-amqp", what: "a tenant tries to exceed its limits on connections, bytes and queues", setup: flooding(floodAMQP)},
+	{name: "flood-mqtt", what: "the same with MQTT", setup: flooding(floodMQTT)},
+	{name: "flood-kafka", what: "the same with Kafka", setup: flooding(floodKafka)},
+	{name: "flood-rocketmq", what: "the same with RocketMQ", setup: flooding(floodRocketMQ)},
 	{name: "status", what: "status and metrics with 50,000 quorum queues and 50,000 partitions", setup: requestStatus},
 }
 
@@ -270,10 +273,8 @@ func requestStatus(ctx context.Context, r *jobRun) (func(context.Context) error,
 			if path := paths[i%len(paths)]; path != "" {
 				return fetchInto(ctx, "http://"+at+path, io.Discard)
 			}
-			if out, err := exec.CommandContext(ctx, r.o.trine, "status", "--http", at).CombinedOutput(); err != nil {
-				return fmt.Errorf("trine status: %w: %.300s", err, out)
-			}
-			return nil
+			_, err := r.command(ctx, "status")
+			return err
 		})
 	}, r.awaitLed(ctx, statusStreams, 0, nil)
 }
