@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509/pkix"
 	"encoding/asn1"
@@ -79,7 +80,7 @@ func (e *Exchange) Step(token []byte) ([]byte, error) {
 		"with SASL mechanism " + e.Mechanism)
 	answer, err := e.scram.Step(string(token))
 	if err != nil {
-		e.why = err
+		e.why = cmp.Or(e.missingKeys(), err)
 		return nil, fmt.Errorf("%w: %w", refused, err)
 	}
 	if e.scram.Valid() {
@@ -90,6 +91,16 @@ func (e *Exchange) Step(token []byte) ([]byte, error) {
 		e.done = true
 	}
 	return []byte(answer), nil
+}
+
+// missingKeys returns an error if the user exists, but cannot use the SCRAM mechanism with any password.
+func (e *Exchange) missingKeys() error {
+	users, name := e.gate.Snapshot(), e.scram.User()
+	if _, exists := users.Account(name); !exists || users.Iterations(name, e.Mechanism) > 0 {
+		return nil
+	}
+	return fmt.Errorf("user %q has no keys for %s, for example because only a password hash was imported; "+
+		"set the password again, or use PLAIN", name, e.Mechanism)
 }
 
 // password takes the one token of PLAIN: whom to act for, a name and a password.

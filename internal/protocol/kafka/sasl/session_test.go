@@ -164,6 +164,21 @@ func TestSCRAMAdmitsOnlyTheRightPassword(t *testing.T) {
 	}
 }
 
+func TestMissingSCRAMKeysAreReportedOnlyToTheOperator(t *testing.T) {
+	g, meta := openGate(t, auth.Options{})
+	meta.Store(authtest.Must(auth.PutHashed(auth.Account{Name: "imported"})))
+	var refusals []string
+	for user, want := range map[string]string{"imported": "has no keys for SCRAM-SHA-256", "unknown": "invalid username or password"} {
+		client, conversation := connect(t, g, 0), authtest.Must(scram.SHA256.NewClient(user, "secret", "")).NewConversation()
+		challenge := authtest.Must(client.logIn(auth.Mechanisms[0], authtest.Must(conversation.Step(""))))
+		response, _ := client.send(authtest.Must(conversation.Step(string(challenge.SASLAuthBytes))))
+		_, why := client.Tried()
+		authtest.Error(t, "reason", why, want)
+		refusals = append(refusals, *response.ErrorMessage)
+	}
+	authtest.Equal(t, "text for the client", refusals[0], refusals[1])
+}
+
 func bearerMessage(header, token string) string {
 	return header + "\x01auth=Bearer " + token + "\x01\x01"
 }
