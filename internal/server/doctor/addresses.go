@@ -26,6 +26,7 @@ func (e *examination) addresses() {
 	if e.running == 0 && free == 0 && taken[0].process == 0 {
 		e.running = -1 // somebody else's processes cannot be looked at, and all ports are in use
 	}
+	e.waiting = free > 0 && free < len(e.Listeners) && e.waitsForPeers()
 	for i, l := range e.Listeners {
 		h := taken[i]
 		switch {
@@ -47,7 +48,7 @@ func (e *examination) addresses() {
 	switch {
 	case free == len(e.Listeners):
 		e.warn(ofAddresses, "start the node with trine serve or systemctl start trine", "the node is not running; its %d ports are free", free)
-	case free > 0 && e.running != 0:
+	case free > 0 && e.serving():
 		for i, l := range e.Listeners {
 			if taken[i] == nil {
 				e.problem(ofAddresses, restart, "the node is running but not listening on %s (--%s)", l.At, l.Flag)
@@ -153,7 +154,7 @@ func (e *examination) told(l Listener) {
 			"--%s is advertised as %s, a loopback address that other hosts cannot reach", l.Flag, l.Told)
 		return
 	}
-	if e.running == 0 {
+	if !e.serving() {
 		return
 	}
 	switch err := e.answers(host, port); {

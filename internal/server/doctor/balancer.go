@@ -20,7 +20,7 @@ const (
 
 // balancerPorts checks the addresses on the load balancer that the node advertises.
 func (e *examination) balancerPorts() {
-	if e.LoadBalancer == "" || e.running == 0 {
+	if e.LoadBalancer == "" || !e.serving() {
 		return
 	}
 	if loopback(e.LoadBalancer) && !e.onlyLoopback() {

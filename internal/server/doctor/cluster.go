@@ -23,6 +23,18 @@ const (
 // clocksMax is how far the clocks of two nodes may be apart; Date, by which they are compared, has whole seconds.
 const clocksMax = 2 * time.Second
 
+// waitsForPeers reports whether the node runs, but has not formed or joined its cluster yet.
+func (e *examination) waitsForPeers() bool {
+	if e.HTTP == nil || len(e.Peers) == 0 {
+		return false
+	}
+	err := e.HTTP.Call(http.MethodGet, "health", nil, nil, nil)
+	return err != nil && strings.Contains(err.Error(), "is waiting for its peers")
+}
+
+// serving reports whether the node should have opened all its ports.
+func (e *examination) serving() bool { return e.running != 0 && !e.waiting }
+
 // cluster looks at the other nodes: whether they answer, the paths to them, their clocks, and who votes.
 func (e *examination) cluster() {
 	defer e.largePackets(e.peers)
@@ -38,7 +50,11 @@ func (e *examination) cluster() {
 			e.peers[n] = e.Peers[n]
 		}
 	}
-	if e.running == 0 {
+	if e.waiting {
+		e.warn(ofRoles, "start the other nodes; if they are running, the log of this node shows why it cannot join them",
+			"the node is waiting for its peers, and does not serve clients yet")
+	}
+	if !e.serving() {
 		return
 	}
 	if e.HTTP == nil {

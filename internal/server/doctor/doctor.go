@@ -76,6 +76,7 @@ type examination struct {
 	sockets []socket
 	known   bool // whether the system tells them
 	running int  // the node's process, or -1 where it runs and nobody may know its number; 0: it does not run
+	waiting bool // it runs, but opens its ports for clients only when it has reached its peers
 
 	peers   map[int]string      // the cluster addresses of the other nodes, without those found unreachable
 	members []health.NodeHealth // nil if the node did not report them

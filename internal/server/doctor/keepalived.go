@@ -121,7 +121,7 @@ func (e *examination) trackedScript(name, command string, floating netip.Addr) {
 		e.problem(ofKeepalived, editKeepalived, "the script %s looks for HAProxy on %s instead of %s", name, m[1], floating)
 	}
 	probe, err := url.Parse(probeURL.FindString(command))
-	if err != nil || probe.Host == "" || e.running == 0 {
+	if err != nil || probe.Host == "" || !e.serving() {
 		return
 	}
 	const effect = "; when this machine returns after a network failure, it may take the floating address and disconnect all clients"
