@@ -51,12 +51,9 @@ func configCheckCommand() *cobra.Command {
 				}
 				from.file = args[0]
 			}
-			c, err := from.read()
+			c, err := from.readAndCheck()
 			if err == nil {
-				err = c.check()
-			}
-			if err == nil {
-				err = c.checkFiles()
+				err = from.checkAsService(c.Data)
 			}
 			wrong := misspelled(os.Environ())
 			for _, name := range slices.Sorted(maps.Keys(wrong)) {
@@ -73,6 +70,18 @@ func configCheckCommand() *cobra.Command {
 	}
 	from.flags(cmd)
 	return cmd
+}
+
+// readAndCheck returns the configuration, and an error if it or one of its files is invalid.
+func (s *source) readAndCheck() (config, error) {
+	c, err := s.read()
+	if err == nil {
+		err = c.check()
+	}
+	if err == nil {
+		err = c.checkFiles()
+	}
+	return c, err
 }
 
 // checkResult describes what a successful check covered. file is the configuration file, if any.
