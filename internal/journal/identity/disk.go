@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"trine/internal/core"
+	"trine/internal/journal/datadir"
 	"trine/internal/journal/vfs"
 )
 
@@ -46,6 +47,17 @@ func (s *Store) loadOrCreate() error {
 	s.report.Node = core.NodeID(be.Uint32(b[24:]))
 	s.replacementID = core.DiskID(be.Uint64(b[28:]))
 	return nil
+}
+
+// Owner returns the node to which a directory is bound, or 0 if it has no readable identity. It changes nothing, so the
+// node may be running.
+func Owner(dir string) core.NodeID {
+	s := &Store{dir: datadir.New(vfs.OSFS(), dir, 0, nil)}
+	b, err := s.readRecord(diskName, diskMagic)
+	if err != nil {
+		return 0
+	}
+	return core.NodeID(binary.BigEndian.Uint32(b[24:]))
 }
 
 func (s *Store) writeDisk(version int) error {

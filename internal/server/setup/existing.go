@@ -13,6 +13,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
+	"trine/internal/journal/identity"
 	"trine/internal/node"
 	"trine/internal/node/secret"
 	"trine/internal/util/textfile"
@@ -53,7 +54,12 @@ func (p *plan) checkNode() error {
 	if err := toml.Unmarshal(text, &old); err != nil {
 		return fmt.Errorf("read %s: %w; for details, run trine config check %[1]s", nodeFile, err)
 	}
-	p.hasData = node.Formed(p.host.path(cmp.Or(old.Data, dataDir)))
+	data := cmp.Or(old.Data, dataDir)
+	p.hasData = node.Formed(p.host.path(data))
+	if owner := int(identity.Owner(p.host.path(data))); owner != 0 && owner != p.Node && node.FormedWithPeers(p.host.path(data)) {
+		return fmt.Errorf("%s has the data of node %d, but --nodes makes this machine node %d; to keep its ID, list it as %[2]d=%[4]s. "+
+			"To discard the data, run systemctl stop trine, and move that directory away", data, owner, p.Node, p.Address())
+	}
 	p.usesSecret = file.origin != edited || old.SecretFile == secretFile
 	if old.LoadBalancer != "" && !p.balanced() && file.origin == ours {
 		return fmt.Errorf("this machine was set up with --address %s; specify it again", old.LoadBalancer)

@@ -25,7 +25,14 @@ func (p *plan) chooseRouterID(installed string) error {
 			taken = append(taken, r.id)
 		}
 	}
-	slices.Sort(candidates)
+	// If the cluster advertises two IDs, some machines have already changed theirs, and the others must follow.
+	distance := func(id int) int {
+		if id == exampleRouterID {
+			return -1
+		}
+		return int(byte(id) - p.Floating.As4()[3])
+	}
+	slices.SortFunc(candidates, func(a, b int) int { return distance(b) - distance(a) })
 	if setting := routerIDSetting.FindStringSubmatch(installed); setting != nil && p.mentionsFloating(installed) {
 		id, _ := strconv.Atoi(setting[1]) // keepalived validates the range
 		candidates = append(candidates, id)

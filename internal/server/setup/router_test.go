@@ -29,6 +29,11 @@ func TestRouterIDIsSharedByTheClusterAndUniqueInTheSubnet(t *testing.T) {
 			h.heard.owner = []byte{2, 0, 0, 0, 0, 1}
 			h.hears("10.0.0.1", 51, floating)
 		}},
+		{name: "after another machine has changed it", address: floating, want: "100", prepare: func(h *fakeHost) {
+			installed(h)
+			h.hears("10.0.0.1", 100, floating)
+			h.hears("10.0.0.3", 51, floating)
+		}},
 		{name: "installed, but in conflict", address: floating, want: "100", wantNote: true, prepare: func(h *fakeHost) {
 			installed(h)
 			h.hears("10.0.0.1", 51, floating)

@@ -13,8 +13,9 @@ import (
 	"golang.org/x/net/bpf"
 )
 
-// surveyTime is longer than the default interval between two VRRP advertisements, which is one second.
-const surveyTime = 1500 * time.Millisecond
+// surveyTime is longer than the time after which a backup router takes over by default. keepalived postpones its own
+// advertisements while it receives others with its ID, so routers in a conflict may be heard only at such a takeover.
+const surveyTime = 4 * time.Second
 
 const (
 	etherAll, etherIPv4, etherARP = 0x0003, 0x0800, 0x0806
