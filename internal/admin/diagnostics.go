@@ -67,7 +67,7 @@ func (a *Admin) localDiagnostics(ctx context.Context, c *side, settings map[stri
 		files[name+".pprof"] = profile.Bytes()
 	}
 	a.pages.mu.RLock()
-	sources := slices.Clone(a.pages.of[MetricsPath])
+	sources := slices.Concat(a.pages.of[MetricsPath], a.pages.of[onHTTPPort])
 	a.pages.mu.RUnlock()
 	var page prom.Page
 	for _, add := range sources {

@@ -47,7 +47,7 @@ func (a *Admin) Expose(path string, s prom.Source) {
 // Metrics returns the handler of a listener that serves only metrics. first is the page at /metrics there, which needs
 // no login. Unless anonymous is set, the other pages with names need one, except from clients that may connect without.
 func (a *Admin) Metrics(first string, anonymous bool) http.Handler {
-	return a.metricsPages(first, func(r *http.Request) error {
+	return a.metricsPages(first, onMetricsPort, func(r *http.Request) error {
 		if anonymous {
 			return nil
 		}
@@ -62,7 +62,7 @@ func (a *Admin) Metrics(first string, anonymous bool) http.Handler {
 
 // metrics serves the pages on the HTTP port.
 func (a *Admin) metrics(w http.ResponseWriter, r *http.Request) {
-	a.metricsPages(MetricsPath, a.admitMonitor).ServeHTTP(w, r)
+	a.metricsPages(MetricsPath, onHTTPPort, a.admitMonitor).ServeHTTP(w, r)
 }
 
 // admitMonitor returns an error unless the caller may see the names of all objects.
@@ -74,8 +74,11 @@ func (a *Admin) admitMonitor(r *http.Request) error {
 	return c.admit(r, auth.Describe)
 }
 
+// These keys of Expose add a source to /metrics on only one kind of port.
+const onMetricsPort, onHTTPPort = "metrics port", "HTTP port"
+
 // metricsPages serves first at /metrics. It calls admit before it serves another page with names.
-func (a *Admin) metricsPages(first string, admit func(*http.Request) error) http.Handler {
+func (a *Admin) metricsPages(first, port string, admit func(*http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		path := strings.TrimSuffix(r.URL.Path, "/")
 		if path == MetricsPath {
@@ -89,8 +92,11 @@ func (a *Admin) metricsPages(first string, admit func(*http.Request) error) http
 		}
 		a.pages.mu.RLock()
 		of := a.pages.of[path]
-		if path == allPath {
-			of = slices.Concat(a.pages.of[MetricsPath], a.pages.of[StreamsPath])
+		switch path {
+		case MetricsPath:
+			of = slices.Concat(of, a.pages.of[port])
+		case allPath:
+			of = slices.Concat(a.pages.of[MetricsPath], a.pages.of[port], a.pages.of[StreamsPath])
 		}
 		a.pages.mu.RUnlock()
 		switch _, err := a.seam(); {

@@ -162,6 +162,9 @@ var otherFormats = []struct {
 	{regexp.MustCompile(`(?m)^(accounts|globalWhiteRemoteAddresses|accessKey):`), "this is a RocketMQ ACL file; " + createUsers},
 	{regexp.MustCompile(`\A\s*\{\s*["}]`), "this is a JSON file; load RabbitMQ definitions with trine serve --definitions, " +
 		"and configure RocketMQ's proxy with the rocketmq.grpc, tls and anonymous-from settings"},
+	{regexp.MustCompile(`(?m)^(listener +\d+|(allow_anonymous|persistence) +(true|false)|(password_file|acl_file|log_dest|include_dir) +[^=\s])`),
+		"this is a Mosquitto file; set the listeners with amqp.mqtt-listen as docs/rabbitmq/MQTT.md describes, " +
+			"and create the users with trine user create"},
 	{regexp.MustCompile(`(?m)^(apiVersion|services):`), "this is a Kubernetes or Compose file; " +
 		"import the broker's configuration file, or pass the environment variables to Trine's image"},
 }

@@ -75,6 +75,7 @@ var kafkaRules = []rule{
 	{`(authorizer|principal\.builder)\.class(\.name)?|super\.users|ssl\.cipher\.suites`, " *", Skipped, sameBehavior},
 	{`replica\.selector\.class`, ".+", Warning, "to let consumers fetch from the nearest replica, set kafka.nearest-replica"},
 	{`quota\.(producer|consumer)\.default`, "", Warning, "set a default quota with kafka-configs.sh"},
+	{`max\.connections`, "", Warning, "Trine has no such limit for a node's Kafka clients; limit each user with trine limit set"},
 	{`create\.topics`, ".+", Warning, "Trine does not create these topics; list them in a file for trine definitions apply"},
 	{`socket\.(send|receive)\.buffer\.bytes|socket\.listen\.backlog\.size|queued\.max\..*|replica\.(fetch|socket|high)\..*|` +
 		`.*purgatory.*|log\.(index\..*|preallocate)|controlled\.shutdown\..*|.*\.load\.buffer\.size|` +
@@ -154,8 +155,13 @@ func (c *converter) kafkaNodeID(shift int) int {
 		default:
 			self = id
 			c.set(l, "node", strconv.Itoa(max(id+shift, 1)))
-			if id == 0 || shift > 0 {
+			switch {
+			case shift > 0:
 				l.note(Imported, "Trine's node IDs start at 1, so each node's ID is its Kafka ID plus one")
+			case id == 0 && c.value("zookeeper.connect")+c.value("controller.quorum.bootstrap.servers") != "":
+				l.warn("Trine's node IDs start at 1, so this node gets the ID 1; if another broker has that ID, set node to an unused one")
+			case id == 0:
+				l.note(Imported, "Trine's node IDs start at 1")
 			}
 		}
 	}

@@ -1,6 +1,9 @@
 package configimport
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestKafkaCheckIntervalsAreSkipped(t *testing.T) {
 	for _, text := range []string{"log.retention.check.interval.ms=1000", "producer.id.expiration.check.interval.ms=1000"} {
@@ -52,6 +55,17 @@ func TestOldHostAndPortSettingsAreConverted(t *testing.T) {
 			t.Fatal(err)
 		}
 		expect(t, text, r, "", want)
+	}
+}
+
+func TestBrokerZeroIsNotSaidToShiftTheOtherIDs(t *testing.T) {
+	const text = "broker.id=0\nzookeeper.connect=zk:2181"
+	r, err := importFiles(t, Options{}, kafkaFile, text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if id := r.Lines[0]; id.Status != Warning || !strings.Contains(id.Why, "if another broker has that ID") {
+		t.Errorf("got the status %v (%s), want a warning about the ID of broker 1", id.Status, id.Why)
 	}
 }
 

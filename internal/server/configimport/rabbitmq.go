@@ -60,8 +60,10 @@ var rabbitRules = []rule{
 	{`cluster_formation\..*|cluster\.(rebalance|partition).*`, "", Skipped, "cluster membership is defined by the peers setting"},
 	{`cluster_partition_handling(\..*)?`, "", Skipped,
 		"Trine handles network partitions automatically: a node in the minority rejects writes that could be lost"},
-	{`cluster_name`, "", Skipped, "set the cluster name with the HTTP API: PUT /api/cluster-name"},
-	{`disk_free_limit\..*`, "", Skipped, "Trine reserves disk space automatically, and rejects messages when free space falls below the reserve"},
+	{`cluster_name`, "", Warning, "set the cluster name with the HTTP API: PUT /api/cluster-name"},
+	{`disk_free_limit\..*`, "", Warning, "Trine chooses its own disk reserve, and rejects messages when free space falls below it"},
+	{`log\.(exchange|syslog|journald)`, "false", Skipped, sameBehavior},
+	{`log\.(exchange|syslog|journald)`, "", Warning, "Trine logs only to standard error"},
 	{`log\..*`, "", Skipped, "Trine logs to standard error"},
 	{`amqp(10)?_client\..*|shovel\..*|federation\..*`, "", Warning, "Trine configures shovels and federation only with runtime parameters"},
 	{`num_acceptors\..*|ssl_handshake_timeout|management\.sample_retention_policies\..*|` +
@@ -86,9 +88,9 @@ var rabbitRules = []rule{
 	{`management\.disable_basic_auth`, "", Unresolved, "set oauth.disable-basic-auth, which requires oauth.issuer"},
 	{`management\.allow\.web\.access`, "true|yes", Skipped, sameBehavior},
 	{`management\.allow\.web\.access`, "", Unresolved, "to restrict a user to localhost, list it in amqp.loopback-users"},
-	{`prometheus\.return_per_object_metrics|reverse_dns_lookups`, "false", Skipped, sameBehavior},
-	{`prometheus\.return_per_object_metrics`, "", Warning, "/metrics has only totals; scrape /metrics/per-object instead"},
-	{`default_limits\..*`, "", Warning, "Trine applies no default limits; set them for each virtual host"},
+	{`reverse_dns_lookups`, "false", Skipped, sameBehavior},
+	{`total_memory_available_override_value`, "", Warning, "Trine detects the memory of its host or container; set the limit in memory-max"},
+	{`default_limits\..*`, "", Warning, "Trine applies no default limits; set them for each virtual host with trine limit set"},
 	{`background_gc_.*|cluster_keepalive_interval|collect_statistics(_interval)?|distribution\..*|net_ticktime|metadata_store\..*|` +
 		`classic_queue\.default_version|queue_index_.*|msg_store_.*|mnesia_.*|raft\..*|quorum_queue\.(commands_soft_limit|compress_.*|.*_size)|` +
 		`(\w+\.)?(tcp_listen_options|num_acceptors)\..*|socket_writer\..*|stream\.replication\..*|vm_memory_calculation_strategy|` +
@@ -143,6 +145,8 @@ func (c *converter) rabbitHTTP() {
 	if l := c.byKey["management.listener.ssl"]; legacy != "http.listen" && c.byKey["management.listener.port"] == nil {
 		c.setAddress(l, legacy, c.use("management.listener.ip"), "15672")
 	}
+	c.rabbitListeners("management.listeners.tcp", "http.listen")
+	c.rabbitListeners("management.listeners.ssl", "http.listen-tls")
 	c.pluginListener("management.tcp", "http.listen", "15672")
 	c.pluginListener("management.listener", legacy, "15672")
 	c.pluginListener("management.ssl", "http.listen-tls", "15671")
@@ -163,11 +167,12 @@ func (c *converter) rabbitHTTP() {
 		c.setString(l, "http.metrics", "off")
 	}
 	if c.assigned["http.metrics"] != "" {
-		c.skipAll(`prometheus\.tcp\.(ip|port)`, "the metrics port is disabled")
+		c.skipAll(`prometheus\.(tcp\.(ip|port)|listeners\.tcp\..+)`, "the metrics port is disabled")
 	} else {
+		c.rabbitListeners("prometheus.listeners.tcp", "http.metrics")
 		c.pluginListener("prometheus.tcp", "http.metrics", "15692")
 	}
-	for _, l := range c.takeAll(`prometheus\.ssl\..*`) {
+	for _, l := range c.takeAll(`prometheus\.(listeners\.)?ssl\..*`) {
 		l.fail("Trine's metrics port does not support TLS; scrape the address set in http.listen-tls instead")
 	}
 }

@@ -55,7 +55,8 @@ var rocketRules = []rule{
 		`sync(BrokerMetadata|ControllerMetadata)Period|checkSyncStateSetPeriod`, "", Skipped, "Trine has built-in leader election and needs no controller"},
 	{`storePath.*|.*ConfigPath|configStorePath|rocketmqHome`, "", Skipped, dataFormat},
 	{`deleteWhen`, "", Warning, "Trine deletes messages older than fileReservedTime throughout the day, not at a scheduled hour"},
-	{`diskMaxUsedSpaceRatio|cleanFileForciblyEnable|diskSpace.*Ratio`, "", Skipped,
+	{`cleanFileForciblyEnable`, "false", Skipped, sameBehavior},
+	{`diskMaxUsedSpaceRatio|cleanFileForciblyEnable|diskSpace.*Ratio`, "", Warning,
 		"Trine rejects new messages when the disk is full, and does not delete messages early"},
 	{`cleanResourceInterval|(re)?delete.*(Interval|BatchMax)|(flush|commit)(CommitLog|ConsumeQueue|Interval|ConsumerOffset|DelayOffset).*|` +
 		`syncFlushTimeout|(user|acl|stateful\w+)Cache.*|authenticationStrategy|authorizationStrategy|autoDeleteUnusedStats|` +

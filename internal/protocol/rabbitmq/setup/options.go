@@ -23,6 +23,7 @@ type options struct {
 	stomp            stomp.Settings
 	webMQTT          websocket.Options
 	webSTOMP         websocket.Options
+	perObjectMetrics bool
 }
 
 // options parses the settings.
@@ -70,6 +71,11 @@ func (o *options) set(name, value string) error {
 			return fmt.Errorf("invalid %s %q: must be a positive number of milliseconds", name, value)
 		}
 		o.mqttLoginTimeout = time.Duration(ms) * time.Millisecond
+		return nil
+	case name == "prometheus.return_per_object_metrics":
+		if o.perObjectMetrics = value == "true"; !o.perObjectMetrics && value != "false" {
+			return fmt.Errorf("invalid %s %q: must be true or false", name, value)
+		}
 		return nil
 	case plugin == "auth_backends", plugin == "auth_cache", plugin == "auth_ldap", plugin == "auth_http":
 		return nil // the server applies them to all protocols

@@ -278,7 +278,7 @@ func (c *Settings) front(h *protocol.Host, parsed *options) (*amqp091.Front, *se
 		h.HTTP.Handle("/api/", http.HandlerFunc(disabled))
 	} else {
 		live(h, a)
-		expose(h, a, transfers, s)
+		expose(h, a, transfers, s, parsed.perObjectMetrics)
 		h.HTTP.Handle("/api/", tools)
 		h.HTTP.Operate(tools)
 		h.HTTP.ServeBulk(h.Protocol, management.Bulk{Front: a})
@@ -308,11 +308,16 @@ func live(h *protocol.Host, a *amqp091.Front) {
 }
 
 // expose shows RabbitMQ's users what their boards ask for.
-func expose(h *protocol.Host, a *amqp091.Front, transfers *transfer.Supervisor, s *services) {
+func expose(h *protocol.Host, a *amqp091.Front, transfers *transfer.Supervisor, s *services, perObject bool) {
 	m := metrics.New(a, metrics.Options{Release: h.Release, Led: h.Led, Traffic: h.Traffic, Short: memoryAlarm(h),
 		Cluster: h.ClusterID, Disk: h.Room, Transfers: transfers, StreamErrors: s.streams.Errors, MQTT: s.mqtt.Stats})
 	h.ClusterID() // drawn now, it is there for the first who asks
-	h.HTTP.Expose("/metrics", m.Sums)
+	if perObject { // as in RabbitMQ, the management port does not show names without a login
+		h.HTTP.Expose("metrics port", m.PerObject)
+		h.HTTP.Expose("HTTP port", m.Sums)
+	} else {
+		h.HTTP.Expose("/metrics", m.Sums)
+	}
 	h.HTTP.Expose("/metrics/per-object", m.PerObject)
 	h.HTTP.Expose("/metrics/detailed", m.Detailed)
 	h.HTTP.Expose("/metrics/memory-breakdown", m.Memory)
