@@ -178,8 +178,9 @@ var everyRelease = []part{
 
 	{name: "sequences-faults", tier: release, minutes: 6,
 		steps: []step{{env: `SEQUENCE_SEEDS=1-100`, repeats: []string{sequences + `TestSequencesSurviveFaults`}}}},
-	{name: "suites-ha-faults", tier: release, minutes: 15, reads: `docs/operate/HIGH-AVAILABILITY.md`,
-		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability -TestFullCPULoad* -TestDoctor* -TestSidecar*`}}}},
+	{name: "suites-ha-faults", tier: release, minutes: 15, reads: `docs/operate/HIGH-AVAILABILITY.md docs/operate/NODES.md`,
+		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability -TestFullCPULoad* -TestDoctor* -TestSidecar*
+			-TestTwoClusters* -TestOperator*`}}}},
 	{name: "soak", tier: release, minutes: 11, steps: []step{buildBinary, {script: `bin/trine drill soak --duration 10m`}}}, // with a new seed
 
 	// The excluded tests are slow, and gain nothing from the race detector.
@@ -304,6 +305,11 @@ var rotation = []part{
 	{name: "suites-ha-setups", tier: release, minutes: 6, subject: `internal/server/doctor internal/cli/haproxy`,
 		reads: `docs/operate/HIGH-AVAILABILITY.md docs/operate/LOAD-BALANCER.md`,
 		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability TestDoctor* TestSidecar*`}}}},
+	{name: "suites-ha-subnet", tier: release, minutes: 11, subject: `internal/server/setup release/files`,
+		reads: `docs/operate/HIGH-AVAILABILITY.md release`,
+		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability TestTwoClusters* TestOperator*`}}}},
+	{name: "suites-alerts", tier: release, minutes: 10, subject: `internal/admin/health internal/admin/metrics release/files/monitoring`,
+		reads: `docs/operate/METRICS.md release/files/monitoring`, steps: []step{tools, {owns: []string{`./tests/operation/alerts`}}}},
 	{name: "suites-tiered", tier: release, minutes: 10, subject: `internal/service/tier`, steps: []step{moreTools,
 		{env: `TRINE_TEST_TIERED=1`, repeats: []string{`./tests/protocol/clients ./tests/protocol/rabbitmqclients -*OnRabbitMQ`}}}},
 	{name: "suites-replicated", tier: release, minutes: 15, subject: amqp091,

@@ -1,5 +1,6 @@
 // Package highavailability tests the cluster of docs/operate/HIGH-AVAILABILITY.md with default clients, on machines
 // with systemd. setup_test.go takes one cluster through the guide's changes, and guide_test.go has the faults.
+// subnet_test.go upgrades a cluster and adds a second one, and mistakes_test.go has an operator's mistakes and backups.
 // sidecar_test.go has HAProxy beside the applications, and doctor_test.go makes the mistakes that trine doctor must find.
 //
 // The tests fail if a message is lost or reordered, or if a client waits for one of its own long timeouts. With -v, they

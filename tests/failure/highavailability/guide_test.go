@@ -43,18 +43,34 @@ func newSite(t *testing.T, start func(outage.Config) (*outage.Site, error)) *out
 	return site
 }
 
-// install returns a cluster without clients.
-func install(t *testing.T, anonymous bool) *cluster {
+// buildPackage returns the path of a deb with the given binary.
+func buildPackage(t *testing.T, program string) string {
+	return nodes.Must(outage.BuildPackage(nodes.Must(filepath.Abs("../../.."))(t), program, t.TempDir()))(t)
+}
+
+// newSubnet returns a cluster without machines. Those that are added get a package with the given binary.
+func newSubnet(t *testing.T, program string, anonymous bool) *cluster {
 	config := newConfig(t)
-	config.Trine = nodes.Must(outage.BuildPackage(config.Repository, config.Trine, config.Dir))(t)
-	c := &cluster{Installation: nodes.Must(outage.Install(t.Context(), config, anonymous))(t), clients: clients{t: t}}
+	config.Trine = buildPackage(t, program)
+	return newCluster(t, nodes.Must(outage.NewInstallation(config, anonymous))(t))
+}
+
+// newCluster closes an installation when the test ends.
+func newCluster(t *testing.T, in *outage.Installation) *cluster {
 	t.Cleanup(func() {
 		// systemd restarts a process that has crashed, so only the log shows it.
-		if crashes, err := c.Log("goroutine 1 "); err != nil || len(crashes) > 0 {
+		if crashes, err := in.Log("goroutine 1 "); err != nil || len(crashes) > 0 {
 			t.Errorf("crashes %q, error %v", crashes, err)
 		}
-		nodes.Check(t, c.Close())
+		nodes.Check(t, in.Close())
 	})
+	return &cluster{Installation: in, clients: clients{t: t}}
+}
+
+// install returns a cluster without clients.
+func install(t *testing.T, anonymous bool) *cluster {
+	c := newSubnet(t, nodes.Must(nodes.Program())(t), anonymous)
+	nodes.Check(t, c.Install(t.Context()))
 	return c
 }
 
@@ -115,6 +131,17 @@ func (c *cluster) killAndRepair(machine int) (longest float64) {
 	return longest
 }
 
+// killWithIdleConsumers turns a machine off while no messages flow, and returns the longest interruption. An idle consumer
+// sends nothing, so it cannot notice by itself that the other end of its connection is gone.
+func (c *cluster) killWithIdleConsumers(machine int) (longest float64) {
+	name := c.describe(machine)
+	nodes.Check(c.t, c.load.Pause())
+	time.Sleep(6 * time.Second) // the consumers acknowledge, and commit their offsets
+	fault := nodes.Must(c.PowerOff(machine))(c.t)
+	nodes.Check(c.t, c.load.Resume())
+	return c.checkTargets("death of "+name, fault)
+}
+
 func TestClientsSurviveTheDeathOfEachMachine(t *testing.T) {
 	c := start(t)
 	first := c.addressOwner()
@@ -132,16 +159,9 @@ func TestClientsSurviveTheDeathOfEachMachine(t *testing.T) {
 	c.checkDelivery()
 }
 
-// An idle consumer sends nothing, so it cannot notice by itself that the other end of its connection is gone.
 func TestIdleConsumersResumeWhenTheAddressMoves(t *testing.T) {
 	c := start(t)
-	owner := c.addressOwner()
-	name := c.describe(owner)
-	nodes.Check(t, c.load.Pause())
-	time.Sleep(6 * time.Second) // the consumers acknowledge, and commit their offsets
-	fault := nodes.Must(c.PowerOff(owner))(t)
-	nodes.Check(t, c.load.Resume())
-	c.checkTargets("death of "+name, fault)
+	c.killWithIdleConsumers(c.addressOwner())
 	c.checkDelivery()
 }
 

@@ -23,6 +23,13 @@ import (
 // backoffStep is by how many seconds two equal faults can differ, because clients pause between their attempts.
 const backoffStep = 2.5
 
+// Commands of the guide.
+const (
+	enableTLS        = `sed -i '/# TLS$/s/^#//' /etc/trine/trine.toml`
+	disablePlaintext = `sed -i '/# TLS only$/s/^#//' /etc/trine/trine.toml`
+	checkConfig      = "trine config check /etc/trine/trine.toml"
+)
+
 func withLogins(useTLS bool) (all []target) {
 	for _, client := range []*outage.Client{outage.Pika, outage.Paho, outage.LibrdkafkaIdempotent, outage.FranzGo} {
 		all = append(all, target{client.WithLogin(useTLS), 3, 3})
@@ -68,11 +75,7 @@ func TestClusterSurvivesTheChangesInTheGuide(t *testing.T) {
 
 	// Idle consumers resume only if conntrackd has survived the firewall and the reboots, and works on the new machines.
 	owner := c.addressOwner()
-	nodes.Check(t, c.load.Pause())
-	time.Sleep(6 * time.Second) // the consumers acknowledge, and commit their offsets
-	fault := nodes.Must(c.PowerOff(owner))(t)
-	nodes.Check(t, c.load.Resume())
-	lastDay := c.checkTargets(fmt.Sprintf("death of machine %d, owner of the address", owner), fault)
+	lastDay := c.killWithIdleConsumers(owner)
 	if max(afterReload, lastDay) > firstDay+backoffStep {
 		t.Errorf("a dead machine cost %.1f s on the first day, but %.1f s after a reload, and %.1f s at the end", firstDay, afterReload, lastDay)
 	}
@@ -118,7 +121,7 @@ func (c *cluster) repeatSetup() {
 }
 
 func (c *cluster) installCertificate(machine int, authority *certtest.Authority) {
-	cert, key := authority.Sign(int64(1+machine), pkix.Name{CommonName: "node"}, c.Floating(), c.IP(machine))
+	cert, key := authority.Sign(int64(1+machine), pkix.Name{CommonName: "node"}, c.Floating(), floatingName, c.IP(machine))
 	for name, from := range map[string]string{"node.pem": cert, "node.key": key, "ca.pem": authority.File} {
 		nodes.Check(c.t, c.Machine(machine).WriteFile("/etc/trine/"+name, string(nodes.Must(os.ReadFile(from))(c.t))))
 	}
@@ -129,21 +132,21 @@ func (c *cluster) enableTLS(authority *certtest.Authority) {
 	restartAll := func(event, edit string) {
 		for machine := 1; machine <= outage.Machines; machine++ {
 			began := time.Now()
-			c.follow(machine, edit, "trine config check /etc/trine/trine.toml", "systemctl restart trine", "trine status --wait 10m")
+			c.follow(machine, edit, checkConfig, "systemctl restart trine", "trine status --wait 10m")
 			c.checkTargets(fmt.Sprint(event, " on machine ", machine), began)
 		}
 	}
 	for machine := 1; machine <= outage.Machines; machine++ {
 		c.installCertificate(machine, authority)
 	}
-	restartAll("TLS", `sed -i '/# TLS$/s/^#//' /etc/trine/trine.toml`)
+	restartAll("TLS", enableTLS)
 	plain := *c
 	c.t.Setenv("SSL_CERT_FILE", authority.File)
 	c.startLoad(c.Installation, "", withLogins(true))
 	plain.checkDelivery()
 	plain.load.Close()
 	c.Env = append(c.Env, "TRINE_HTTP=https://"+c.Floating()+":15671", "TRINE_CA=/etc/trine/ca.pem")
-	restartAll("end of plaintext", `sed -i '/# TLS only$/s/^#//' /etc/trine/trine.toml`)
+	restartAll("end of plaintext", disablePlaintext)
 	for _, machine := range c.Running() {
 		if open := c.run(machine, "ss -Hltn '( sport = 5672 or sport = 1883 or sport = 9092 or sport = 15672 )'"); open != "" {
 			c.t.Errorf("machine %d still has plaintext ports:\n%s", machine, open)
@@ -187,6 +190,12 @@ func (c *cluster) rebootWithLateAddresses() {
 	}
 }
 
+// copyNodeFile gives a machine the trine.toml of machine 1, with a node ID and its own address.
+func (c *cluster) copyNodeFile(machine, id int) {
+	nodes.Check(c.t, c.Copy(1, machine, "/etc/trine/trine.toml"))
+	c.run(machine, fmt.Sprintf(`sed -i 's/^node = .*/node = %d/; s/^bind = .*/bind = "%s"/' /etc/trine/trine.toml`, id, c.IP(machine)))
+}
+
 // addMachine sets up a machine with the edited file of machine 1, and waits for the rebalancing.
 func (c *cluster) addMachine(machine int, command string, authority *certtest.Authority, firewall string) {
 	nodes.Check(c.t, c.AddMachines(c.t.Context(), machine))
@@ -195,8 +204,7 @@ func (c *cluster) addMachine(machine int, command string, authority *certtest.Au
 	if _, err := c.Follow(machine, command); err == nil || !strings.Contains(err.Error(), "has a TLS listener") {
 		c.t.Fatalf("setup of a node without TLS: %v", err)
 	}
-	nodes.Check(c.t, c.Copy(1, machine, "/etc/trine/trine.toml"))
-	c.run(machine, fmt.Sprintf(`sed -i 's/^node = .*/node = %d/; s/^bind = .*/bind = "%s"/' /etc/trine/trine.toml`, machine, c.IP(machine)))
+	c.copyNodeFile(machine, machine)
 	c.installCertificate(machine, authority)
 	began := time.Now()
 	c.follow(machine, command)

@@ -4,9 +4,6 @@ package clients
 
 import (
 	"encoding/json"
-	"fmt"
-	"net/http"
-	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,69 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"trine/tests/support/nodes"
+	"trine/tests/support/prometheus"
 )
 
 // monitoring is where the dashboards and alert rules are that go with each release.
 const monitoring = "../../../release/files/monitoring/"
-
-// prometheus is one of Prometheus' that watches the nodes.
-type prometheus struct{ at string }
-
-// watching starts Prometheus, with the alert rules that users get.
-func watching(t *testing.T) prometheus {
-	t.Helper()
-	rules, err := filepath.Abs(monitoring + "alerts.yml")
-	if err != nil {
-		t.Fatal(err)
-	}
-	dir, job := t.TempDir(), ""
-	for name, path := range map[string]string{"trine": "/metrics", "trine-streams": "/metrics/streams"} {
-		job += fmt.Sprintf("  - {job_name: %s, metrics_path: %s, basic_auth: {username: guest, password: guest}, "+
-			"static_configs: [{targets: [%s]}]}\n", name, path, strings.ReplaceAll(addresses("15672", 0), ",", ", "))
-	}
-	config := filepath.Join(dir, "prometheus.yml")
-	err = os.WriteFile(config, []byte("global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: ["+rules+"]\nscrape_configs:\n"+job), 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := prometheus{hosts[0] + ":9090"}
-	runs, err := nodes.StartOther(filepath.Join(dir, "log"), installed("prometheus", "usr", "bin", "prometheus"), "--config.file", config,
-		"--storage.tsdb.path", filepath.Join(dir, "data"), "--web.listen-address", p.at)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(runs.Stop)
-	if err := runs.Await("Server is ready to receive web requests"); err != nil {
-		t.Fatal(err)
-	}
-	return p
-}
-
-// ask asks its API.
-func (p prometheus) ask(t *testing.T, path string, answer any) {
-	t.Helper()
-	r, err := http.Get("http://" + p.at + "/api/v1/" + path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Body.Close()
-	said := struct {
-		Error string
-		Data  any
-	}{Data: answer}
-	if err := json.NewDecoder(r.Body).Decode(&said); err != nil || said.Error != "" {
-		t.Fatalf("%s: %v, %s", path, err, said.Error)
-	}
-}
-
-// values counts what an expression gives at present.
-func (p prometheus) values(t *testing.T, expr string) int {
-	t.Helper()
-	var found struct{ Result []any }
-	p.ask(t, "query?query="+url.QueryEscape(expr), &found)
-	return len(found.Result)
-}
 
 // choices stand for what a dashboard's user has chosen.
 var choices = strings.NewReplacer("$__rate_interval", "10s", "$job", ".*", "$protocol", ".*", "$vhost", ".*", `="$name"`, `=~".*"`)
@@ -86,7 +25,8 @@ var choices = strings.NewReplacer("$__rate_interval", "10s", "$job", ".*", "$pro
 func TestEveryPanelOfTheDashboardsHasData(t *testing.T) {
 	useQueues(t, "watched")
 	useTopic(t, "watched")
-	p := watching(t)
+	p := prometheus.Start(t, hosts[0], monitoring+"alerts.yml", strings.Split(addresses("15672", 0), ","),
+		map[string]string{"trine": "/metrics", "trine-streams": "/metrics/streams"})
 	end := time.Now().Add(time.Minute)
 	for _, name := range []string{"overview.json", "queue.json", "nodes.json"} {
 		b, err := os.ReadFile(monitoring + name)
@@ -108,10 +48,10 @@ func TestEveryPanelOfTheDashboardsHasData(t *testing.T) {
 					t.Errorf("%s, %s: the queue name is used as a regular expression", name, panel.Title)
 				}
 				expr := choices.Replace(target.Expr)
-				n := p.values(t, expr)
+				n := len(p.Series(t, expr))
 				for n == 0 && time.Now().Before(end) {
 					time.Sleep(200 * time.Millisecond)
-					n = p.values(t, expr)
+					n = len(p.Series(t, expr))
 				}
 				if n == 0 {
 					t.Errorf("%s, %s: nothing comes of %s", name, panel.Title, expr)
@@ -119,7 +59,7 @@ func TestEveryPanelOfTheDashboardsHasData(t *testing.T) {
 			}
 		}
 	}
-	p.knowsRules(t)
+	knowsRules(t, p)
 }
 
 // metric finds the names of our metrics in a rule.
@@ -143,13 +83,13 @@ const tierMetrics = "trine_tier_"
 const backendMetrics = "trine_auth_"
 
 // knowsRules looks whether all alert rules are worked out, from metrics that there are.
-func (p prometheus) knowsRules(t *testing.T) {
+func knowsRules(t *testing.T, p prometheus.Server) {
 	t.Helper()
 	type rule struct{ Name, Query, Health, LastError string }
 	var all []rule
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
 		var told struct{ Groups []struct{ Rules []rule } }
-		p.ask(t, "rules", &told)
+		p.Get(t, "rules", &told)
 		all = nil
 		for _, g := range told.Groups {
 			all = append(all, g.Rules...)
@@ -163,7 +103,7 @@ func (p prometheus) knowsRules(t *testing.T) {
 			t.Errorf("alert %s is %s: %s", r.Name, r.Health, r.LastError)
 		}
 		for _, name := range metric.FindAllString(r.Query, -1) {
-			if p.values(t, name) == 0 && name != findingsMetric && !slices.Contains(zoneMetrics, name) && !strings.HasPrefix(name, linkMetrics) &&
+			if len(p.Series(t, name)) == 0 && name != findingsMetric && !slices.Contains(zoneMetrics, name) && !strings.HasPrefix(name, linkMetrics) &&
 				!strings.HasPrefix(name, tierMetrics) && !strings.HasPrefix(name, backendMetrics) {
 				t.Errorf("alert %s asks for %s, which no node has", r.Name, name)
 			}

@@ -39,13 +39,19 @@ type cluster struct {
 	broker  broker
 
 	balancerHost string // "" for the floating address
+	neighbor     bool   // it is the second cluster in its network
 }
 
 // prefix returns the first three octets of the cluster's addresses, with a trailing dot.
 func (c *cluster) prefix() string { return strings.TrimSuffix(c.network.Subnet(), "0/24") }
 
 // Floating returns the address that keepalived moves.
-func (c *cluster) Floating() string { return c.prefix() + "100" }
+func (c *cluster) Floating() string {
+	if c.neighbor {
+		return c.prefix() + "101"
+	}
+	return c.prefix() + "100"
+}
 
 // balancer returns the host to which [Balanced] clients connect.
 func (c *cluster) balancer() string { return cmp.Or(c.balancerHost, c.Floating()) }

@@ -19,10 +19,12 @@ import (
 )
 
 const (
-	guidePath   = "docs/operate/HIGH-AVAILABILITY.md"
 	guideSubnet = "10.0.0."
-	maxMachines = 5
+	maxMachines = 6
 )
+
+// guidePages have the commands that set up and change a cluster.
+var guidePages = []string{"docs/operate/HIGH-AVAILABILITY.md", "docs/operate/NODES.md"}
 
 // Installation is a Trine cluster on machines with systemd, which was set up with the commands of the guide.
 type Installation struct {
@@ -52,47 +54,64 @@ func BuildPackage(repository, program, dir string) (string, error) {
 	return found[0], nil
 }
 
-// Install follows the guide up to a healthy cluster with the user app. With anonymous, the caller's Kafka and RocketMQ
-// clients need no login.
-func Install(ctx context.Context, config Config, anonymous bool) (_ *Installation, err error) {
-	guide, err := os.ReadFile(filepath.Join(config.Repository, guidePath))
-	if err != nil {
-		return nil, err
-	}
-	in := &Installation{cluster: cluster{config: config}, guide: string(guide), settings: []string{launch.CrashOnPanic},
+// NewInstallation returns a subnet without machines. With anonymous, the caller's Kafka and RocketMQ clients will need no login.
+func NewInstallation(config Config, anonymous bool) (_ *Installation, err error) {
+	in := &Installation{cluster: cluster{config: config}, settings: []string{launch.CrashOnPanic},
 		machines: map[int]*systemd.Machine{}, logs: map[int]string{}}
+	for _, page := range guidePages {
+		text, err := os.ReadFile(filepath.Join(config.Repository, page))
+		if err != nil {
+			return nil, err
+		}
+		in.guide += string(text)
+	}
 	if in.network, err = netns.New(netns.Config{Hosts: maxMachines}); err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, in.Close())
-		}
-	}()
 	in.broker = trine{&in.cluster, func(command string) (string, error) { return in.Run(in.Running()[0], command) }}
 	if anonymous {
 		in.settings = append(in.settings, "TRINE_ANONYMOUS_FROM="+in.IP(netns.Caller))
 	}
-	if err := in.AddMachines(ctx, 1, 2, 3); err != nil {
-		return nil, err
+	return in, nil
+}
+
+// Neighbor returns an installation for a second cluster in the same subnet, with another floating address. Its machines
+// get the given package, and need other numbers than those of in. Close it before in.
+func (in *Installation) Neighbor(deb string) *Installation {
+	config := in.config
+	config.Trine = deb
+	return &Installation{cluster: cluster{config: config, network: in.network, neighbor: true}, guide: in.guide, settings: in.settings,
+		machines: map[int]*systemd.Machine{}, logs: map[int]string{}}
+}
+
+// Prepare follows the guide up to trine setup: it adds machines, and gives them a new secret.
+func (in *Installation) Prepare(ctx context.Context, ids ...int) error {
+	if err := in.AddMachines(ctx, ids...); err != nil {
+		return err
 	}
-	if _, err := in.Follow(1, "(umask 077; trine secret new > /etc/trine/secret)"); err != nil {
-		return nil, err
+	_, err := in.Follow(ids[0], "(umask 077; trine secret new > /etc/trine/secret)")
+	for _, id := range ids {
+		err = errors.Join(err, in.Copy(ids[0], id, "/etc/trine/secret"))
+	}
+	return err
+}
+
+// Install follows the guide up to a healthy cluster with the user app.
+func (in *Installation) Install(ctx context.Context) error {
+	if err := in.Prepare(ctx, 1, 2, 3); err != nil {
+		return err
 	}
 	for id := 1; id <= Machines; id++ {
-		if err := in.Copy(1, id, "/etc/trine/secret"); err != nil {
-			return nil, err
-		}
 		if _, err := in.Follow(id, SetupCommand); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	for _, command := range []string{"trine status --wait 60s", createUser} {
 		if _, err := in.Follow(1, command); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return in, nil
+	return nil
 }
 
 // SetupCommand is the guide's command for the first three machines.
@@ -124,12 +143,14 @@ func (in *Installation) AddMachines(ctx context.Context, ids ...int) error {
 	return errors.Join(failures...)
 }
 
-// Close turns all machines off, and removes the network.
+// Close turns all machines off, and removes the network unless that belongs to a neighbor.
 func (in *Installation) Close() (err error) {
 	for _, m := range in.machines {
 		err = errors.Join(err, m.PowerOff())
 	}
-	in.network.Close()
+	if !in.neighbor {
+		in.network.Close()
+	}
 	return err
 }
 
@@ -151,9 +172,14 @@ func (in *Installation) Run(id int, command string) (string, error) {
 // Follow is like Run for lines of the guide, whose addresses it replaces. It fails if the guide does not have them.
 func (in *Installation) Follow(id int, command string) (string, error) {
 	if !strings.Contains(in.guide, command+"\n") {
-		return "", fmt.Errorf("%s does not have the command %q", guidePath, command)
+		return "", fmt.Errorf("the pages %q do not have the command %q", guidePages, command)
 	}
-	return in.Run(id, strings.ReplaceAll(command, guideSubnet, in.prefix()))
+	return in.Run(id, in.Localize(command))
+}
+
+// Localize replaces the guide's addresses with those of the test's subnet.
+func (in *Installation) Localize(text string) string {
+	return strings.ReplaceAll(text, guideSubnet, in.prefix())
 }
 
 // Copy copies a file between machines, as scp would for root.
