@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"net/url"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -113,8 +115,8 @@ type plannedRequest struct {
 func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
 	if ch.ReturnsPlan && !ch.DryRun && (ch.Yes || !term.Asked()) {
 		r := requests[0]
-		if err := ch.client.Call(r.Method, r.Path, r.Query, r.Body, &ch.Plan); err != nil {
-			return explainLostResponse(err)
+		if err := ch.apply(&r, r.Query, &ch.Plan); err != nil {
+			return err
 		}
 		ch.warn()
 		return ch.print(true, report)
@@ -141,7 +143,7 @@ func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
 		if r.Send != nil {
 			err = r.Send(query)
 		} else {
-			err = explainLostResponse(ch.client.Call(r.Method, r.Path, query, r.Body, r.Result))
+			err = ch.apply(&r.Request, query, r.Result)
 		}
 		if err != nil {
 			if err = ch.explain(&r.Request, err); err != nil {
@@ -160,12 +162,31 @@ func (ch *Changer) Run(report func(io.Writer), requests ...Request) error {
 	return ch.print(true, report)
 }
 
-// explainLostResponse adds the consequence to the error of a change whose connection ended without a response.
-func explainLostResponse(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) {
+// applyTimeoutMin is longer than a node waits for a change, so that the user sees the node's reason for a timeout.
+const applyTimeoutMin = 35 * time.Second
+
+// apply sends the request for a change. If it ends without a response, the error states the consequence.
+func (ch *Changer) apply(r *Request, query url.Values, result any) error {
+	ctx, stop := term.UntilInterrupted()
+	defer stop()
+	patient := ch.client.HTTP
+	if patient.Timeout != 0 {
+		patient.Timeout = max(patient.Timeout, applyTimeoutMin)
+	}
+	_, err := ch.client.call(ctx, &patient, r.Method, r.Path, query, r.Body, result)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return errors.New("interrupted; the changes that were made so far remain, so check with --dry-run, or repeat the command")
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, context.DeadlineExceeded):
 		return fmt.Errorf("%w; the change may have been applied, completely or in part, so check with --dry-run", err)
 	}
 	return err
+}
+
+// Needed plans a request, and reports whether Run would apply it. Call it before asking the user for a password.
+func (ch *Changer) Needed(r Request) (bool, error) {
+	planned, err := ch.plan([]Request{r})
+	return len(planned) > 0, err
 }
 
 // RunAll is Run for requests whose Done is the whole report.

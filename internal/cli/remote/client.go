@@ -55,6 +55,10 @@ func (c *Client) Call(method, path string, q url.Values, body, answer any) error
 
 // CallStatus is like Call, but also returns the HTTP status of a successful request.
 func (c *Client) CallStatus(method, path string, q url.Values, body, answer any) (int, error) {
+	return c.call(context.Background(), &c.HTTP, method, path, q, body, answer)
+}
+
+func (c *Client) call(ctx context.Context, h *http.Client, method, path string, q url.Values, body, answer any) (int, error) {
 	var b io.Reader
 	if body != nil {
 		j, err := json.Marshal(body)
@@ -71,7 +75,7 @@ func (c *Client) CallStatus(method, path string, q url.Values, body, answer any)
 		maps.DeleteFunc(q, func(name string, values []string) bool { return slices.Equal(values, []string{""}) })
 	}
 	defer term.Waiting("waiting for the node at " + c.At)()
-	resp, err := c.Send(context.Background(), &c.HTTP, method, path, q, b)
+	resp, err := c.Send(ctx, h, method, path, q, b)
 	if err != nil {
 		return 0, err
 	}
@@ -149,6 +153,9 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 		if strings.Contains(err.Error(), "malformed HTTP") { // net/http has no type for this error
 			return nil, fmt.Errorf("%s is not Trine's HTTP port (default %s); specify that port with --http", c.At, defaultPort)
 		}
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil && h.Timeout > 0 {
+			err = responseTimeout(h.Timeout)
+		}
 		return nil, fmt.Errorf("request to node at %s failed: %w%s", c.At, err, c.advice(&u, err))
 	}
 	if resp.StatusCode/100 != 2 {
@@ -157,6 +164,15 @@ func (c *Client) Send(ctx context.Context, h *http.Client, method, path string, 
 	}
 	return resp, nil
 }
+
+// responseTimeout replaces the error of net/http for a request that has exceeded its time limit.
+type responseTimeout time.Duration
+
+func (e responseTimeout) Error() string {
+	return fmt.Sprintf("no response within %v", time.Duration(e))
+}
+func (responseTimeout) Timeout() bool { return true }
+func (responseTimeout) Unwrap() error { return context.DeadlineExceeded }
 
 // secondDevNode returns the default HTTP address of node 2 in a development cluster.
 func secondDevNode() string {

@@ -3,9 +3,11 @@ package httpjson
 import (
 	"context"
 	"io"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front"
@@ -40,5 +42,20 @@ func TestChangeBeginsWithoutAMajority(t *testing.T) {
 	defer b.Close()
 	if err := BeginChange(httptest.NewRequest("POST", "/", nil), minority{b.Cluster()}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestTimeoutNamesALostMajority(t *testing.T) {
+	b := fronttest.New()
+	defer b.Close()
+	for _, timeout := range []time.Duration{time.Second, NoTimeout} {
+		err := API{Cluster: minority{b.Cluster()}}.explainTimeout(context.DeadlineExceeded, timeout)
+		if !strings.Contains(Message(err), "cannot reach a majority") || Status(err) != http.StatusGatewayTimeout {
+			t.Errorf("with the timeout %v: got %q with status %d", timeout, Message(err), Status(err))
+		}
+	}
+	err := API{Cluster: b.Cluster()}.explainTimeout(context.DeadlineExceeded, time.Second)
+	if !strings.HasPrefix(Message(err), "no response from the cluster within 1s") {
+		t.Errorf("with a majority: got %q", Message(err))
 	}
 }

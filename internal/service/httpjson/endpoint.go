@@ -17,7 +17,7 @@ import (
 	"trine/internal/service/operation"
 )
 
-// The limits of a request to an Endpoint.
+// The default limits of a request.
 const (
 	bodyLimit      = 1 << 20
 	requestTimeout = 10 * time.Second
@@ -61,8 +61,8 @@ func (a API) Serve(route *Route, w http.ResponseWriter, r *http.Request) {
 	}
 	fail := func(err error) {
 		auth.RecordDenial(r, err)
-		if errors.Is(err, context.DeadlineExceeded) && timeout != NoTimeout {
-			err = explainTimeout(err, timeout)
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = a.explainTimeout(err, timeout)
 		}
 		WriteProblem(w, Status(err), core.KindOf(err), err)
 	}
@@ -92,20 +92,28 @@ func (a API) Handler(routes ...Route) *Mux {
 }
 
 // timeoutError replaces the text of context.DeadlineExceeded.
-type timeoutError time.Duration
+type timeoutError string
 
-func (e timeoutError) Error() string {
-	return fmt.Sprintf("no response from the cluster within %v; the request may still take effect; "+
-		"run trine status to check that a majority of the nodes is up", time.Duration(e))
-}
+func (e timeoutError) Error() string { return string(e) }
+func (timeoutError) Unwrap() error   { return context.DeadlineExceeded }
 
-func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
-
-func explainTimeout(err error, timeout time.Duration) error {
-	if partial, ok := errors.AsType[*operation.PartialError](err); ok {
-		return operation.Partial(partial.Done, timeoutError(timeout))
+// explainTimeout returns the error to report for a request that has timed out, with the cause if this node knows it.
+func (a API) explainTimeout(err error, timeout time.Duration) error {
+	var explained timeoutError
+	switch {
+	case front.LacksMajority(front.SelfIn(a.Cluster.Nodes())):
+		explained = "timed out waiting for the cluster: this node cannot reach a majority of the nodes; " +
+			"the request may still take effect; run trine status"
+	case timeout == NoTimeout: // only one of its steps has timed out, and the error names that step
+		return err
+	default:
+		explained = timeoutError(fmt.Sprintf("no response from the cluster within %v; the request may still take effect; "+
+			"run trine status to check that a majority of the nodes is up", timeout))
 	}
-	return timeoutError(timeout)
+	if partial, ok := errors.AsType[*operation.PartialError](err); ok {
+		return operation.Partial(partial.Done, explained)
+	}
+	return explained
 }
 
 func (r *Request) admit(access Access) error {
@@ -166,39 +174,6 @@ func (a API) Authenticate(w http.ResponseWriter, r *http.Request, fail func(erro
 		fail(err)
 	}
 	return caller, err == nil
-}
-
-// Endpoint returns a handler that authenticates the caller and responds with the result of handle as JSON. The status
-// is 204 if the result is nil, and otherwise 201 for POST and 200 for other methods. handle must call Request.Allow.
-func (a API) Endpoint(handle func(*Request) (any, error)) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
-		defer cancel()
-		r = r.WithContext(ctx)
-		r.Body = LimitBody(w, r, bodyLimit)
-		fail := func(err error) {
-			if errors.Is(err, context.DeadlineExceeded) {
-				err = fmt.Errorf("no response from the cluster within %v, but the request may still take effect: %w", requestTimeout, err)
-			}
-			WriteProblem(w, Status(err), core.KindOf(err), err)
-		}
-		caller, ok := a.Authenticate(w, r, fail)
-		if !ok {
-			return
-		}
-		switch result, err := handle(&Request{Request: r, Caller: caller, api: a}); {
-		case err != nil:
-			fail(err)
-		case result == nil:
-			w.WriteHeader(http.StatusNoContent)
-		default:
-			w.Header().Set("Content-Type", "application/json")
-			if r.Method == http.MethodPost {
-				w.WriteHeader(http.StatusCreated)
-			}
-			_ = json.NewEncoder(w).Encode(result) // fails only if the client is gone
-		}
-	})
 }
 
 // Allow returns an error unless the caller has all the given permissions. Before it refuses, it waits for rules that
