@@ -85,19 +85,28 @@ func (c *config) authChain() (auth.Chain, error) {
 	return chain, nil
 }
 
-// warnFirstUser logs a warning if a first administrator is configured whom the chain does not accept.
+// warnFirstUser logs a warning if the configured first administrator will probably fail to log in.
 func (c *config) warnFirstUser(log *slog.Logger, chain *auth.Chain) {
-	if user := of[*amqp.Settings](c).FirstUserName(); user != "" && !chain.AcceptsLocalUsers() {
+	settings := of[*amqp.Settings](c)
+	if user := settings.FirstUserName(); user != "" && !chain.AcceptsLocalUsers() {
 		log.Warn("default_user cannot log in as a local user; add internal to auth_backends", "user", user)
+	}
+	if settings.PasswordFileHasSpaces() {
+		log.Warn(spacesInPassword, "file", settings.DefaultPassFile)
 	}
 }
 
-// authWarnings describes the settings of a valid chain that probably do not have the intended effect.
-func (c *config) authWarnings() []string {
+const spacesInPassword = "the password in --default-pass-file starts or ends with a space, which is part of the password"
+
+// authWarnings describes the valid settings for authentication that probably do not have the intended effect.
+func (c *config) authWarnings() (warnings []string) {
 	if chain, err := c.authChain(); err == nil && directoryOf(&chain) != nil {
-		return directoryOf(&chain).Warnings
+		warnings = directoryOf(&chain).Warnings
 	}
-	return nil
+	if of[*amqp.Settings](c).PasswordFileHasSpaces() {
+		warnings = append(warnings, spacesInPassword)
+	}
+	return warnings
 }
 
 // directoryOf returns the LDAP backend of a chain, or nil.

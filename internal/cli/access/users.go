@@ -175,6 +175,28 @@ func (c *commands) createUser() *cobra.Command {
 	ch := c.Changer(cmd, remote.Creates)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		body, full := map[string]any{"tags": strings.Join(tags, ","), "password_hash": ""}, fullPermission
+		if full.VHost = grant; grant != "" {
+			body["permissions"] = []permission{full}
+		}
+		path := remote.Rabbit("users", args[0])
+		request := remote.Request{Method: http.MethodPut, Path: path, Query: remote.CreateOnly(true),
+			Body: body, Explain: remote.Advise("user %q already exists; use trine user set-password to change the password", args[0]),
+			Send: func(q url.Values) error {
+				err := c.Call(http.MethodPut, path, q, body, nil)
+				if err == nil && grant != "" && ch.Unplanned { // such a node ignores the field permissions
+					err = c.Call(http.MethodPut, remote.Rabbit("permissions", grant, args[0]), nil, fullPermission, nil)
+				}
+				return err
+			}}
+		if !noPassword && p.given == "" && p.file == "" { // do not ask for a password that would not be used
+			needed, err := ch.Needed(request)
+			if err != nil {
+				return err
+			}
+			if !needed {
+				return ch.RunAll()
+			}
+		}
 		if !noPassword {
 			word, err := p.read()
 			if err != nil {
@@ -183,21 +205,9 @@ func (c *commands) createUser() *cobra.Command {
 			delete(body, "password_hash")
 			body["password"] = word
 		}
-		if full.VHost = grant; grant != "" {
-			body["permissions"] = []permission{full}
-		}
 		warnAboutTags(tags)
 		c.warnIfBlocked(args[0])
-		path := remote.Rabbit("users", args[0])
-		return ch.Run(remote.Say("Created user %q.", args[0]), remote.Request{Method: http.MethodPut, Path: path, Query: remote.CreateOnly(true),
-			Body: body, Explain: remote.Advise("user %q already exists; use trine user set-password to change the password", args[0]),
-			Send: func(q url.Values) error {
-				err := c.Call(http.MethodPut, path, q, body, nil)
-				if err == nil && grant != "" && ch.Unplanned { // such a node ignores the field permissions
-					err = c.Call(http.MethodPut, remote.Rabbit("permissions", grant, args[0]), nil, fullPermission, nil)
-				}
-				return err
-			}})
+		return ch.Run(remote.Say("Created user %q.", args[0]), request)
 	}
 	return cmd
 }

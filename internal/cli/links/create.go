@@ -143,6 +143,13 @@ func (c *commands) create() *cobra.Command {
 	}
 	ch := c.Changer(cmd, remote.Creates)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
+		if ch.Lenient() && s.User != "" && s.passwordFile == "" { // do not ask for a password that would not be used
+			if err := c.Call(http.MethodGet, path(args[0]), nil, nil, nil); err == nil {
+				return ch.RunAll()
+			} else if !isMissing(err) {
+				return err
+			}
+		}
 		if err := s.resolve(); err != nil {
 			return err
 		}

@@ -149,3 +149,10 @@ func TestCommands(t *testing.T) {
 		})
 	}
 }
+
+func TestCreateOfAnExistingLinkDoesNotAskForThePassword(t *testing.T) {
+	got := execute(t, "create a --from https://127.0.0.1:1 --from-user ann --if-not-exists", []exchange{phase("standby", "following", "")})
+	if !strings.HasPrefix(got, "Nothing to change.") {
+		t.Errorf("got the output %q", got)
+	}
+}

@@ -42,13 +42,11 @@ func (c *Settings) options() (*options, error) {
 	if c.DefaultPassFile == "" {
 		return o, nil
 	}
-	text, err := textfile.Read(c.DefaultPassFile, textfile.SmallMax)
+	password, err := textfile.ReadPassword(c.DefaultPassFile)
 	if err != nil {
 		return nil, fmt.Errorf("read --default-pass-file: %w", err)
 	}
-	if o.amqp.First.Password, _, _ = strings.Cut(string(text), "\n"); o.amqp.First.Password == "" {
-		return nil, fmt.Errorf("--default-pass-file %s: no password on the first line", c.DefaultPassFile)
-	}
+	o.amqp.First.Password = password
 	return o, nil
 }
 

@@ -118,6 +118,12 @@ func (c *Settings) FirstUserName() string {
 	return ""
 }
 
+// PasswordFileHasSpaces reports whether the password in --default-pass-file starts or ends with a space.
+func (c *Settings) PasswordFileHasSpaces() bool {
+	o, err := c.options()
+	return err == nil && c.DefaultPassFile != "" && o.amqp.First.Password != strings.TrimSpace(o.amqp.First.Password)
+}
+
 // Check refuses what cannot work.
 func (c *Settings) Check(*protocol.Node) error {
 	o, err := c.options()
