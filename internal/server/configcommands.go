@@ -56,8 +56,11 @@ func configCheckCommand() *cobra.Command {
 				err = from.checkAsService(c.Data)
 			}
 			wrong := misspelled(os.Environ())
+			if reported, ok := errors.AsType[unknownVariableError](err); ok {
+				delete(wrong, reported.name)
+			}
 			for _, name := range slices.Sorted(maps.Keys(wrong)) {
-				fmt.Fprintf(cmd.ErrOrStderr(), "unknown environment variable %s: did you mean %s?\n", name, wrong[name])
+				fmt.Fprintln(cmd.ErrOrStderr(), unknownVariableError{name, wrong[name]})
 			}
 			if err == nil {
 				for _, warning := range c.authWarnings() {

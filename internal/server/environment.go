@@ -27,6 +27,13 @@ func variable(key string) string {
 	return variablePrefix + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(key))
 }
 
+// unknownVariableError reports an environment variable whose name resembles that of a setting.
+type unknownVariableError struct{ name, meant string }
+
+func (e unknownVariableError) Error() string {
+	return fmt.Sprintf("unknown environment variable %s: did you mean %s?", e.name, e.meant)
+}
+
 // environment takes the settings that variables have, as NAME=VALUE. Others may begin alike:
 // Kubernetes gives each container such for a service of that name.
 func (c *config) environment(variables []string) error {
@@ -39,7 +46,7 @@ func (c *config) environment(variables []string) error {
 		field, ok := byName[name]
 		if !ok {
 			if current := term.CurrentName(name); byName[current].IsValid() { // ignoring it could reduce the number of replicas
-				return fmt.Errorf("unknown environment variable %s: did you mean %s?", name, current)
+				return unknownVariableError{name, current}
 			}
 			continue
 		}
