@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -74,4 +75,13 @@ func isUnplanned(path string) bool {
 		}
 	}
 	return false
+}
+
+func TestHelpNamesNoRelease(t *testing.T) {
+	release := regexp.MustCompile(`(?:^|[^.\d])0\.\d+\.\d+(?:$|[^.\d]|\.\s)`)
+	eachCommand(program(), func(path string, cmd *cobra.Command) {
+		if found := release.FindString(cmd.Long + "\n" + cmd.LocalFlags().FlagUsages()); found != "" {
+			t.Errorf("the help of trine %s names the release %q, which belongs in the upgrade steps", path, found)
+		}
+	})
 }

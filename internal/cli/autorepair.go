@@ -19,8 +19,8 @@ func (c *client) repairAfterCommand() *cobra.Command {
 		Use:   "repair-after [DURATION|off]",
 		Short: "Show or set the delay of automatic repair",
 		Long: fmt.Sprintf("Show or set how long a node must be down before its replicas are recreated on other nodes.\n\n"+
-			"The default is %s in a new cluster, and off in a cluster that was upgraded from a release before 0.5.0.\n"+
-			"The delay must be between %s and %s. Turn automatic repair off before maintenance that takes longer than the delay.\n"+
+			"A new cluster starts with %s. The delay must be between %s and %s.\n"+
+			"Turn automatic repair off before maintenance that takes longer than the delay.\n"+
 			"The node remains a member, and can return at any time. Nothing is repaired while several nodes or a whole\n"+
 			"zone are down. Run trine status to see when a repair begins, or why it is blocked.\n\n"+
 			"The setting applies to all nodes, takes effect without a restart, and is stored in the cluster metadata.",

@@ -51,8 +51,8 @@ func (c *Settings) pluginFlags(f *pflag.FlagSet) {
 	for _, p := range c.pluginTable() {
 		usage := fmt.Sprintf("listen address (host:port) for %s (conventionally port %d), or off", p.title, p.port)
 		if p.at == &c.MQTT {
-			usage = "listen address (host:port) for MQTT clients, or off (default: port 1883 on the --bind host if --amqp has its " +
-				"default and the data directory was created by release 0.7.0 or later, otherwise off)"
+			usage = "listen address (host:port) for MQTT clients, or off (default for a new node: port 1883 on the --bind host " +
+				"if --amqp has its default, otherwise off)"
 		}
 		f.StringVar(p.at, p.flag, *p.at, usage)
 	}
