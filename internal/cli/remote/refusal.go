@@ -60,7 +60,8 @@ func NotFound(err error) bool { return Status(err) == http.StatusNotFound }
 // QueueDown reports whether RabbitMQ's API has used the status 404 for a queue that exists, but is unavailable.
 func QueueDown(err error) bool {
 	r, ok := errors.AsType[*Refusal](err)
-	return ok && r.Code == http.StatusNotFound && strings.HasSuffix(r.Reason, "is down or inaccessible")
+	return ok && r.Code == http.StatusNotFound &&
+		(strings.HasSuffix(r.Reason, "is down or inaccessible") || strings.HasSuffix(r.Reason, "due to timeout"))
 }
 
 // Forbidden reports whether a node responded that the user lacks a permission.
