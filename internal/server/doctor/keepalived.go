@@ -162,7 +162,8 @@ func (e *examination) notifyScripts(instance *block, floating netip.Addr) {
 			e.warn(ofKeepalived, "correct the address in the script", "%s resets the connections of %s instead of %s"+slowFailover, script, address, floating)
 		}
 		if _, err := os.Stat(m[2]); strings.HasPrefix(m[2], "/") && errors.Is(err, fs.ErrNotExist) {
-			e.warn(ofKeepalived, "install the package resource-agents", "%s runs %s, which does not exist"+slowFailover, script, m[2])
+			e.warn(ofKeepalived, "install the package resource-agents, or resource-agents-extra on Ubuntu 24.04",
+				"%s runs %s, which does not exist"+slowFailover, script, m[2])
 		}
 	}
 }
