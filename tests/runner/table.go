@@ -178,7 +178,7 @@ var everyRelease = []part{
 
 	{name: "sequences-faults", tier: release, minutes: 6,
 		steps: []step{{env: `SEQUENCE_SEEDS=1-100`, repeats: []string{sequences + `TestSequencesSurviveFaults`}}}},
-	{name: "suites-ha-faults", tier: release, minutes: 15, reads: `docs/operate/HIGH-AVAILABILITY.md docs/operate/NODES.md`,
+	{name: "suites-ha-faults", tier: release, minutes: 16, reads: `docs/operate/HIGH-AVAILABILITY.md docs/operate/NODES.md`,
 		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability -TestFullCPULoad* -TestDoctor* -TestSidecar*
 			-TestTwoClusters* -TestOperator*`}}}},
 	{name: "soak", tier: release, minutes: 11, steps: []step{buildBinary, {script: `bin/trine drill soak --duration 10m`}}}, // with a new seed
@@ -308,7 +308,7 @@ var rotation = []part{
 	{name: "suites-ha-subnet", tier: release, minutes: 11, subject: `internal/server/setup release/files`,
 		reads: `docs/operate/HIGH-AVAILABILITY.md release`,
 		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability TestTwoClusters* TestOperator*`}}}},
-	{name: "suites-alerts", tier: release, minutes: 10, subject: `internal/admin/health internal/admin/metrics release/files/monitoring`,
+	{name: "suites-alerts", tier: release, minutes: 8, subject: `internal/admin/health internal/admin/metrics release/files/monitoring`,
 		reads: `docs/operate/METRICS.md release/files/monitoring`, steps: []step{tools, {owns: []string{`./tests/operation/alerts`}}}},
 	{name: "suites-tiered", tier: release, minutes: 10, subject: `internal/service/tier`, steps: []step{moreTools,
 		{env: `TRINE_TEST_TIERED=1`, repeats: []string{`./tests/protocol/clients ./tests/protocol/rabbitmqclients -*OnRabbitMQ`}}}},
