@@ -108,9 +108,9 @@ func (c *cluster) switchToTLSOnly(authority *certtest.Authority) {
 		c.run(machine, "chown trine /etc/trine/node.key")
 		c.follow(machine, checkConfig, "systemctl restart trine", "trine status --wait 10m")
 	}
-	// HAProxy gets the TLS ports only if it follows a cluster that advertises a name.
+	// HAProxy gets the TLS ports only if it follows a cluster that advertises a name. That of node 3 comes last.
 	nodes.Poller{Timeout: 30 * time.Second, Interval: time.Second}.Await(c.t, "HAProxy's TLS ports", func() error {
-		_, err := c.Run(1, "ss -Hltn src "+c.Floating()+":5671 | grep -q .; trine check --ca /etc/trine/ca.pem --http https://"+floatingName+":15671")
+		_, err := c.Run(1, "ss -Hltn src "+c.Floating()+":9393 | grep -q .; trine check --ca /etc/trine/ca.pem --http https://"+floatingName+":15671")
 		return err
 	})
 	if found := c.findings(1); len(found) > 0 {
