@@ -303,6 +303,9 @@ type Figures struct {
 	SetAside   int64 // the part of Forwarding that has the reason ForwardSetAside
 	Unsettled  int64 // bytes of all messages in the queue, including unacknowledged ones
 
+	LowestOffset uint64 // of those that consumers have stored; see Tracking
+	HasOffsets   bool
+
 	Tier *TierFigures // nil if the stream does not use tiered storage
 }
 

@@ -94,6 +94,7 @@ func (c *copyOf) figures() core.Figures {
 	st := c.Log.Status()
 	f := core.Figures{Stream: c.ID, Start: c.FirstOffset(), Committed: c.Readable(), Epoch: st.Epoch, Held: st.Committed,
 		Last: st.Last, Before: c.storage.Checkpointed(), Gap: c.Memory.Gap()}
+	f.LowestOffset, f.HasOffsets = c.Memory.LowestOffset()
 	if !st.Quiet || c.Raft && st.InSync < len(c.Def.Members) {
 		for _, p := range c.Log.Progress(c.Now()) {
 			f.Lag = max(f.Lag, p.Lag)

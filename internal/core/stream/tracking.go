@@ -194,6 +194,16 @@ func (m *Memory) Tracking(all bool, name string) core.Tracking {
 	return core.Tracking{Producers: m.named.list(all, name), Offsets: m.offsets.list(all, name)}
 }
 
+// LowestOffset returns the lowest offset that a consumer has stored, and reports whether there is any.
+func (m *Memory) LowestOffset() (lowest uint64, ok bool) {
+	for _, stored := range m.offsets { // the order does not affect the minimum
+		if !ok || stored.value < lowest {
+			lowest, ok = stored.value, true
+		}
+	}
+	return lowest, ok
+}
+
 // AllTracking returns the values of all names, or nil if there are none.
 func (m *Memory) AllTracking() *core.Tracking {
 	if len(m.named) == 0 && len(m.offsets) == 0 {

@@ -383,6 +383,7 @@ func (l logs) Figures(done func([]core.Figures)) {
 		all := []core.Figures{}
 		for id, l := range b.byID {
 			f := core.Figures{Stream: id, Start: l.start, Committed: l.next, Gap: l.memory.Gap()}
+			f.LowestOffset, f.HasOffsets = l.memory.LowestOffset()
 			for i := range l.entries {
 				f.Bytes += int64(len(l.entries[i].Data))
 			}

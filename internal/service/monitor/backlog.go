@@ -2,9 +2,6 @@ package monitor
 
 import (
 	"context"
-	"slices"
-
-	"golang.org/x/sync/errgroup"
 
 	"trine/internal/front/interop/sharing"
 )
@@ -30,11 +27,8 @@ func (r *readership) addPosition(lag int64) {
 	r.lag = max(r.lag, lag)
 }
 
-// trackedStreamsMax limits the streams whose leaders are asked for stored offsets. The others have no known backlog.
-const trackedStreamsMax = 2000
-
 // readers returns the consumers of all topics, and of the streams among the shapes. It returns nil if they are unknown.
-func (s *Survey) readers(ctx context.Context, shapes []shape) map[objectKey]readership {
+func (s *Survey) readers(ctx context.Context, shapes []shape, of *figures) map[objectKey]readership {
 	groups, err := s.Groups(ctx)
 	if err != nil || len(s.sources) == 0 {
 		return nil
@@ -50,7 +44,7 @@ func (s *Survey) readers(ctx context.Context, shapes []shape) map[objectKey]read
 		}
 	}
 	if len(streams) > 0 {
-		s.addStreamReaders(ctx, all, streams)
+		s.addStreamReaders(ctx, all, streams, of)
 	}
 	return all
 }
@@ -77,24 +71,8 @@ func addGroup(all map[objectKey]readership, g *Group) {
 	}
 }
 
-func (s *Survey) addStreamReaders(ctx context.Context, all map[objectKey]readership, streams []*shape) {
-	ctx, cancel := context.WithTimeout(ctx, inspectMax)
-	defer cancel()
-	found := slices.Repeat([]readership{{incomplete: true}}, len(streams))
-	var queries errgroup.Group
-	queries.SetLimit(agesOnce)
-	for i, stream := range streams[:min(len(streams), trackedStreamsMax)] {
-		queries.Go(func() error {
-			offsets, known := s.offsetsIn(ctx, stream.streams[0].ID)
-			found[i].incomplete = !known
-			for _, stored := range offsets {
-				found[i].addPosition(stored.Lag)
-			}
-			return nil
-		})
-	}
+func (s *Survey) addStreamReaders(ctx context.Context, all map[objectKey]readership, streams []*shape, of *figures) {
 	clients, err := s.Clients(ctx)
-	_ = queries.Wait() // they return no errors
 	consumers := map[objectKey]int{}
 	for i := range clients.Items {
 		c := &clients.Items[i]
@@ -102,10 +80,13 @@ func (s *Survey) addStreamReaders(ctx context.Context, all map[objectKey]readers
 			consumers[objectKey{c.Protocol, c.VHost, r.Name}]++
 		}
 	}
-	for i, stream := range streams {
-		found[i].consumers = consumers[stream.key()]
-		found[i].incomplete = found[i].incomplete || err != nil
-		all[stream.key()] = found[i]
+	for _, stream := range streams {
+		f := of.of[stream.streams[0].ID]
+		r := readership{consumers: consumers[stream.key()], incomplete: err != nil || f == nil || !f.knowsLag}
+		if f != nil && f.StoredLag != nil {
+			r.addPosition(*f.StoredLag)
+		}
+		all[stream.key()] = r
 	}
 }
 

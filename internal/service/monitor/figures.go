@@ -17,6 +17,7 @@ type report struct {
 	Led     []figure                  `json:"led"`
 	Given   map[core.StreamID]float64 `json:"given,omitempty"` // messages that its clients get, a second
 	Moments []Moment                  `json:"moments"`
+	HasLags bool                      `json:"has_lags,omitempty"` // older releases do not report figure.StoredLag
 }
 
 // figure is one stream. Where nothing is known of its past, Rates is nil.
@@ -36,6 +37,9 @@ type figure struct {
 	Tier      *Tier         `json:"tier,omitempty"`
 
 	Gap core.OffsetGap `json:"g,omitzero"` // older releases do not send it
+
+	StoredLag *int64 `json:"sl,omitempty"` // of the stored offset that is furthest behind; nil if there is none
+	knowsLag  bool   // see report.HasLags
 }
 
 // report tells how the streams are now that this node leads, and what its clients get.
@@ -56,10 +60,13 @@ func (s *sampler) report(ctx context.Context) (*report, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r := &report{Led: make([]figure, len(all)), Moments: slices.Clone(s.moments)}
+	r := &report{Led: make([]figure, len(all)), Moments: slices.Clone(s.moments), HasLags: true}
 	for i, f := range background.All(all) {
 		r.Led[i] = figure{Stream: f.Stream, Start: f.Start, Committed: f.Committed, Bytes: f.Bytes, Queue: f.Queue, Ready: f.Ready,
 			Lent: f.Lent, Waiting: f.Waiting, Consumers: f.Consumers, Tier: TierOf(&f), Gap: f.Gap}
+		if f.HasOffsets {
+			r.Led[i].StoredLag = new(lagAfter(f.LowestOffset, f.Start, f.Committed, f.Gap))
+		}
 		t := s.led[f.Stream]
 		if t == nil {
 			continue
@@ -102,6 +109,7 @@ func (s *Survey) askFigures(ctx context.Context) (*figures, error) {
 		}
 		for i := range background.All(r.Led) {
 			f := &r.Led[i]
+			f.knowsLag = r.HasLags
 			if old := all.of[f.Stream]; old == nil || old.Committed <= f.Committed { // it may have moved meanwhile
 				if all.of[f.Stream] = f; f.Tier != nil {
 					all.tiers[f.Stream] = f.Tier

@@ -58,7 +58,7 @@ func (s *Survey) Objects(ctx context.Context) ([]*Object, error) {
 		return current, nil
 	}
 	if old {
-		readers = s.readers(ctx, known)
+		readers = s.readers(ctx, known, of)
 	}
 	leader := s.Leaders(ctx)
 	s.mu.Lock()

@@ -27,6 +27,8 @@ func (r *report) decode(body []byte) error {
 			err = d.Decode(&r.Given)
 		case "moments":
 			err = d.Decode(&r.Moments)
+		case "has_lags":
+			err = d.Decode(&r.HasLags)
 		default:
 			err = d.Decode(new(json.RawMessage))
 		}

@@ -10,7 +10,7 @@ import (
 
 func TestReportIsDecodedCompletelyOrNotAtAll(t *testing.T) {
 	want := report{Led: []figure{{Stream: 7, Rates: &[3]float64{1, 2, 3}}, {Stream: 8, Ready: 2}},
-		Given: map[core.StreamID]float64{7: 1}, Moments: []Moment{{At: 5}}}
+		Given: map[core.StreamID]float64{7: 1}, Moments: []Moment{{At: 5}}, HasLags: true}
 	for field, value := range reflect.ValueOf(want).Fields() {
 		if value.IsZero() {
 			t.Errorf("add the field %s to this test and to report.decode", field.Name)

@@ -73,7 +73,7 @@ func (s *Survey) describeShared(ctx context.Context, shapes []shape) ([]*Object,
 	if err != nil {
 		return nil, err
 	}
-	return list(shapes, of, s.readers(ctx, shapes), s.core.Cluster().Nodes(), s.Leaders(ctx)), nil
+	return list(shapes, of, s.readers(ctx, shapes, of), s.core.Cluster().Nodes(), s.Leaders(ctx)), nil
 }
 
 // CheckOwned returns an error if o belongs to another protocol. Only the owner may purge or change a shared topic.

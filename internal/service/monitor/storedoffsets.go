@@ -22,32 +22,29 @@ func (s *Survey) storedOffsets(ctx context.Context, o *Object) []StoredOffset {
 	}
 	ctx, cancel := context.WithTimeout(ctx, inspectMax)
 	defer cancel()
-	all, _ := s.offsetsIn(ctx, parts[0].ID)
-	return all
-}
-
-// offsetsIn returns the stored offsets of a stream, and reports whether its leader has responded.
-func (s *Survey) offsetsIn(ctx context.Context, id core.StreamID) (all []StoredOffset, known bool) {
-	if ctx.Err() != nil {
-		return nil, false
-	}
+	id := parts[0].ID
 	t, err := front.Await(ctx, func(done func(core.Tracking, error)) {
 		s.core.Streams().Track(core.TrackRequest{Stream: id, All: true}, done)
 	})
 	if err != nil || len(t.Offsets) == 0 {
-		return nil, err == nil
+		return nil
 	}
 	start, startErr := s.findStart(ctx, id)
 	end, endErr := s.Messages.Find(ctx, core.Find{Stream: id, Kind: core.FindEnd})
 	if startErr != nil || endErr != nil {
-		return nil, false
+		return nil
 	}
+	var all []StoredOffset
 	for _, stored := range t.Offsets {
-		one := StoredOffset{Name: stored.Name, Offset: stored.Value}
-		if stored.Value < uint64(end) {
-			one.Lag = start.Gap.Count(max(start.Offset, core.Offset(stored.Value)+1), end)
-		}
-		all = append(all, one)
+		all = append(all, StoredOffset{stored.Name, stored.Value, lagAfter(stored.Value, start.Offset, end, start.Gap)})
 	}
-	return all, true
+	return all
+}
+
+// lagAfter returns the number of readable messages after a stored offset, which a client can set to any value.
+func lagAfter(stored uint64, start, end core.Offset, gap core.OffsetGap) int64 {
+	if stored >= uint64(end) {
+		return 0
+	}
+	return gap.Count(max(start, core.Offset(stored)+1), end)
 }
