@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/core"
 	"trine/internal/service/auth"
+	"trine/internal/service/operation"
 )
 
 func TestMessageOmitsRedundantKind(t *testing.T) {
@@ -22,7 +23,9 @@ func TestMessageOmitsRedundantKind(t *testing.T) {
 			new(auth.Snapshot).Check(auth.Principal{}, auth.Need{Resource: auth.Resource{Type: auth.Group, Name: "g"}, Op: auth.Read})),
 
 		"write topic: no access rule allows this operation": core.Fail("write topic", core.Denied, "%s", auth.NothingSaid),
-		"connection reset": errors.New("connection reset"),
+		`"1" is not the confirmation of a plan`:             new(operation.Plan).Check("1"),
+		"this node has no majority":                         core.Fail("read cluster metadata", core.Unavailable, "this node has no majority"),
+		"connection reset":                                  errors.New("connection reset"),
 		"the cluster has no quorum (no metadata leader is elected); see trine status": core.Fail("read cluster metadata",
 			core.NoLeader, "no metadata leader is elected"),
 	} {

@@ -50,6 +50,9 @@ func Message(err error) string {
 func reword(e *core.Error) string {
 	subject := (&core.Error{Op: e.Op, Name: e.Name}).Error()
 	subject = strings.TrimSuffix(subject, core.OK.String())
+	if e.Op == "read cluster metadata" || e.Op == operation.ConfirmOp { // the user has not asked for these steps
+		subject = ""
+	}
 	switch e.Kind {
 	case core.NoLeader:
 		if e.Op == "read cluster metadata" {

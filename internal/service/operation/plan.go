@@ -70,13 +70,16 @@ func (c confirmation) String() string {
 	return fmt.Sprintf(confirmationFormat, c.subject, c.messages, c.replicas, c.objects, c.widened)
 }
 
+// ConfirmOp is the Op in the errors of Plan.Check.
+const ConfirmOp = "confirm plan"
+
 // Check returns an error unless the Confirmation of an earlier plan covers this one. It does if both begin with the same
 // change, and this one widens no more access and destroys at most half as much again.
 func (p *Plan) Check(confirmed string) error {
 	var then confirmation
 	_, err := fmt.Sscanf(confirmed, confirmationFormat, &then.subject, &then.messages, &then.replicas, &then.objects, &then.widened)
 	if err != nil || then.String() != confirmed {
-		return core.Fail("confirm plan", core.Invalid, "%q is not the confirmation of a plan", confirmed)
+		return core.Fail(ConfirmOp, core.Invalid, "%q is not the confirmation of a plan", confirmed)
 	}
 	now := confirmationOf(p)
 	exceeds := func(now, then int64) bool { return now-then > then/2 }
@@ -99,7 +102,7 @@ func (p *Plan) Check(confirmed string) error {
 	default:
 		return nil
 	}
-	return core.Fail("confirm plan", core.Conflict, "%s; nothing was changed, so review the new plan", reason)
+	return core.Fail(ConfirmOp, core.Conflict, "%s; nothing was changed, so review the new plan", reason)
 }
 
 func increase(verb, noun string, now, then int64) string {

@@ -86,7 +86,7 @@ func FromBroker(err error) error {
 	case e.Code == wire.NotFound:
 		return NotFound(e.Text)
 	case e.Code == wire.ResourceLocked || e.Code == wire.PreconditionFailed && strings.HasPrefix(e.Text, "inequivalent"):
-		return Bad(e.Text).Explain(core.Conflict, "%s", e.Text)
+		return Bad(e.Text).Explain(core.Conflict, "%s", declare.PlainText(e.Text))
 	case e.Code != wire.AccessRefused && e.Code != wire.NotAllowed:
 		return Bad(e.Text)
 	case e.Cause == nil && !e.MissingPermission: // no permission would help, as with a reserved name

@@ -35,7 +35,7 @@ func TestPlainTextHasNoErlangTerms(t *testing.T) {
 		for _, args := range []wire.Table{none.PutString("v", "7d"), none.PutInt("v", -1), none.PutInt("v", 0), none.PutInt("v", 1<<30)} {
 			v, _ := args.Get("v")
 			text := PlainText(invalidArg(r.name, Subject{}, r.check(v)).(*wire.Error).Text)
-			if strings.ContainsAny(text, "{<_") {
+			if strings.ContainsAny(text, "{<_") || strings.Contains(text, "longstr") || strings.Contains(text, "signedint") {
 				t.Errorf("%s=%s: %s", r.name, v, text)
 			}
 		}
