@@ -210,6 +210,23 @@ func TestImportSkipsExistingBindings(t *testing.T) {
 	}
 }
 
+func TestImportPlanNamesTheObjectsThatDiffer(t *testing.T) {
+	s := newStageWithUsers(t)
+	file := func(length int, exchangeType string) object {
+		return object{"queues": []object{{"name": "q", "arguments": object{"x-max-length": length}}},
+			"exchanges": []object{{"name": "x", "type": exchangeType, "durable": true}}}
+	}
+	s.want(204, "POST", "definitions/%2F", file(1, "direct"))
+	if plan := s.plan("POST", "definitions/%2F", file(1, "direct")); len(plan.Warnings) != 0 {
+		t.Errorf("the plan for equal objects has the warnings %q", plan.Warnings)
+	}
+	warnings := s.plan("POST", "definitions/%2F", file(2, "topic")).Warnings
+	if len(warnings) != 2 || !strings.Contains(warnings[0], `exchange "x"`) || !strings.Contains(warnings[1], "x-max-length") {
+		t.Errorf("got the warnings %q, want one for the exchange and one for the queue's length", warnings)
+	}
+	s.want(204, "POST", "definitions/%2F", file(2, "topic"))
+}
+
 func TestImportRefusesConflictingEntries(t *testing.T) {
 	for _, section := range []string{"queues", "exchanges"} {
 		s := newStageWithUsers(t)

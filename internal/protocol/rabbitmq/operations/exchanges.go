@@ -51,13 +51,13 @@ func (x Exchange) Check() error {
 func DeclareExchanges(ctx context.Context, s *Session, mode Mode, exchanges ...Exchange) (*Op, error) {
 	return send(ctx, s, exchanges, func(x Exchange, rights *acl.Rights) (method, error) {
 		existing := s.exchange(x.VHost, x.Name)
+		m := &wire.ExchangeDeclare{Exchange: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: x.Arguments}
 		if existing != nil && s.Origin.skipsExisting() && existing != s.planned.exchanges[resource{x.VHost, x.Name}] {
-			return method{}, nil
+			return method{ignored: difference(declare.SameExchange(existing, m, x.VHost), existing.Arguments, x.Arguments)}, nil
 		}
 		if err := cmp.Or(declare.NotDefault(x.Name), rights.May(acl.Configure, auth.Exchange, x.Name), declare.Exchange(x.Type, x.Arguments)); err != nil {
 			return method{}, err
 		}
-		m := &wire.ExchangeDeclare{Exchange: x.Name, Type: x.Type, Durable: x.Durable, AutoDelete: x.AutoDelete, Internal: x.Internal, Arguments: x.Arguments}
 		if existing != nil && s.Origin.skipsExisting() { // an earlier entry creates it
 			return method{}, declare.SameExchange(existing, m, x.VHost)
 		}
@@ -66,7 +66,7 @@ func DeclareExchanges(ctx context.Context, s *Session, mode Mode, exchanges ...E
 		case err != nil:
 			return method{}, err
 		case existing != nil && s.Origin == Apply:
-			return method{}, checkUnchanged(declare.SameExchange(existing, m, x.VHost), existing.Arguments, x.Arguments)
+			return method{}, checkUnchanged(difference(declare.SameExchange(existing, m, x.VHost), existing.Arguments, x.Arguments))
 		case existing != nil:
 			return changing(m), declare.SameExchange(existing, m, x.VHost)
 		}

@@ -27,6 +27,7 @@ type method struct {
 	wire    wire.Method
 	changes []operation.Change // none if it only confirms the current state
 	entry   Entry
+	ignored string // how the entry differs from the existing object, which an import keeps
 }
 
 func changing(m wire.Method, changes ...operation.Change) method {
@@ -38,16 +39,20 @@ func changing(m wire.Method, changes ...operation.Change) method {
 func send[E Entry](ctx context.Context, s *Session, entries []E, check func(E, *acl.Rights) (method, error)) (*Op, error) {
 	var methods []method
 	var changes []operation.Change
+	op := new(Op)
 	for _, e := range entries {
 		m, err := s.checkMethod(ctx, e.Subject().VHost, func(rights *acl.Rights) (method, error) { return check(e, rights) })
 		if err != nil {
 			return nil, s.failed(e, s.brokerError(err))
 		}
+		if m.ignored != "" {
+			op.Warn("%s exists with other properties, so its entry is ignored: %s", EntryName(e), m.ignored)
+		}
 		if m.entry = e; m.wire != nil {
 			methods, changes = append(methods, m), append(changes, m.changes...)
 		}
 	}
-	op := &Op{Result: len(changes) > 0 && changes[0].Action == operation.Create}
+	op.Result = len(changes) > 0 && changes[0].Action == operation.Create
 	if len(methods) > 0 {
 		op.Add(func(ctx context.Context) error { return s.sendAll(ctx, methods) }, changes...)
 	}
@@ -157,15 +162,22 @@ func ArgumentsKey(t wire.Table) string {
 	return string(encode(t.Any()))
 }
 
-// checkUnchanged returns an error for the origin Apply if an existing queue or exchange differs from its entry.
-// inequivalent is the result of AMQP's comparison, which ignores some arguments.
-func checkUnchanged(inequivalent error, current, wanted wire.Table) error {
-	if inequivalent == nil && ArgumentsKey(current) == ArgumentsKey(wanted) {
-		return nil
+// difference describes how an existing queue or exchange differs from its entry, or returns "". inequivalent is the result
+// of AMQP's comparison, which ignores some arguments.
+func difference(inequivalent error, current, wanted wire.Table) string {
+	switch {
+	case inequivalent != nil:
+		return declare.PlainText(apijson.Reason(inequivalent))
+	case ArgumentsKey(current) != ArgumentsKey(wanted):
+		return fmt.Sprintf("its arguments are %s instead of %s", ArgumentsKey(current), ArgumentsKey(wanted))
 	}
-	difference := fmt.Sprintf("its arguments are %s instead of %s", ArgumentsKey(current), ArgumentsKey(wanted))
-	if inequivalent != nil {
-		difference = apijson.Reason(inequivalent)
+	return ""
+}
+
+// checkUnchanged returns the error of the origin Apply for the result of difference, or nil if that is empty.
+func checkUnchanged(difference string) error {
+	if difference == "" {
+		return nil
 	}
 	return apijson.Bad(difference).Explain(core.Conflict,
 		"it exists with other properties, which cannot be changed (%s); correct the entry, or delete the object first", difference)

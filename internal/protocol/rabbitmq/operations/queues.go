@@ -91,11 +91,17 @@ func (s *Session) checkQueueLimits(queues []Queue) error {
 
 func (s *Session) checkQueue(mode Mode, q Queue, rights *acl.Rights) (method, error) {
 	existing := s.queue(q.VHost, q.Name)
-	if s.Origin.skipsExisting() && s.Front.View().Queue(q.VHost, q.Name) != nil {
-		return method{}, nil
-	}
 	vhost, _ := s.vhost(q.VHost)
 	m, kind, err := q.Declaration(s.QueueType(vhost))
+	differenceFrom := func(old *topology.Queue) string {
+		return difference(declare.SameQueue(old, m, kind), old.Arguments.Without("x-queue-type"), q.Arguments.Without("x-queue-type"))
+	}
+	if stored := s.Front.View().Queue(q.VHost, q.Name); stored != nil && s.Origin.skipsExisting() {
+		if kind == "" { // the entry names an unknown type
+			return method{ignored: difference(err, nil, nil)}, nil
+		}
+		return method{ignored: differenceFrom(stored)}, nil
+	}
 	if err != nil && !declare.Repeats(existing, m, kind) {
 		return method{}, err
 	}
@@ -116,7 +122,7 @@ func (s *Session) checkQueue(mode Mode, q Queue, rights *acl.Rights) (method, er
 	case existing.Shared != nil && kind == topology.Stream: // the topic's owner decides its retention
 		return changing(m), nil
 	case s.Origin == Apply:
-		return method{}, checkUnchanged(declare.SameQueue(existing, m, kind), existing.Arguments.Without("x-queue-type"), q.Arguments.Without("x-queue-type"))
+		return method{}, checkUnchanged(differenceFrom(existing))
 	default:
 		return changing(m), declare.SameQueue(existing, m, kind)
 	}
