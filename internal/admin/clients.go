@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"trine/internal/admin/await"
@@ -16,6 +17,7 @@ import (
 	"trine/internal/service/httpjson"
 	"trine/internal/service/monitor"
 	"trine/internal/service/operation"
+	"trine/internal/util/english"
 )
 
 // Roster is where the node's listeners tell of their clients.
@@ -66,13 +68,17 @@ func (a *Admin) planDisconnect(r *httpjson.Request, q disconnectQuery, _ httpjso
 	counting, cancel := context.WithTimeout(r.Context(), await.Timeout/5) // an unavailable queue must not prevent the change
 	defer cancel()
 	var changes []operation.Change
+	var closed []*monitor.Client
 	for i := range all.Items {
 		one := &all.Items[i]
 		change := operation.Change{Action: operation.Delete, Kind: "connection", Name: one.ID,
 			Text: fmt.Sprintf("Close the %s connection from %s on node %d", one.FullProtocol(), one.Address, one.Node)}
+		if one.Unacked != nil && *one.Unacked > 0 {
+			change.Text += ", which has " + english.Count(*one.Unacked, "unacknowledged message")
+		}
 		switch permitted := v.Administers() || v.Owns(one); {
 		case q.User != "" && one.HasUser(q.User) && permitted:
-			changes = append(append(changes, change), a.deletedWith(counting, one)...)
+			changes, closed = append(changes, change), append(closed, one)
 		case one.ID != q.ID || one.Node != q.Node || !v.SeesClient(one):
 		case !permitted:
 			return nil, fmt.Errorf("close another user's connection: %w", v.MissingTag(auth.AdministratorTag))
@@ -85,16 +91,17 @@ func (a *Admin) planDisconnect(r *httpjson.Request, q disconnectQuery, _ httpjso
 	if q.User == "" {
 		return nil, &core.Error{Op: "close connection", Name: q.ID, Kind: core.NotExist, Detail: fmt.Sprint("no such connection on node ", q.Node)}
 	}
-	op.Add(func(ctx context.Context) error { return a.DisconnectUser(ctx, v.Principal, q.User, reason) }, changes...)
+	op.Add(func(ctx context.Context) error { return a.DisconnectUser(ctx, v.Principal, q.User, reason) },
+		append(changes, a.deletedWith(counting, closed...)...)...)
 	return op, nil
 }
 
-// deletedWith returns the deletions that follow from closing a connection.
-func (a *Admin) deletedWith(ctx context.Context, c *monitor.Client) []operation.Change {
-	if a.queues == nil || !c.Protocol.HasVHosts() {
+// deletedWith returns the deletions that follow from closing connections.
+func (a *Admin) deletedWith(ctx context.Context, clients ...*monitor.Client) []operation.Change {
+	if a.queues == nil {
 		return nil
 	}
-	return a.queues.DeletedWith(ctx, c)
+	return a.queues.DeletedWith(ctx, slices.DeleteFunc(clients, func(c *monitor.Client) bool { return !c.Protocol.HasVHosts() }))
 }
 
 // DisconnectUser closes the connections of the users that a name selects. A caller who is not an administrator closes

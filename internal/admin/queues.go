@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"math"
 	"time"
 
 	"trine/internal/core"
@@ -74,7 +75,12 @@ func (q *QueueName) UnmarshalJSON(b []byte) error {
 // moveTime is how long one request moves messages at most.
 const moveTime = 7 * time.Second
 
-func (a *Admin) moveMessages(r *httpjson.Request, _ httpjson.None, m MoveMessages) (*operation.Op[monitor.MovedMessages], error) {
+// moveQuery is not a part of the body, because older nodes refuse unknown fields there.
+type moveQuery struct {
+	MaxMessages int64 `query:"max_messages" minimum:"1" doc:"the most messages to move or skip; to continue a move, the sum of left and skipped"`
+}
+
+func (a *Admin) moveMessages(r *httpjson.Request, limit moveQuery, m MoveMessages) (*operation.Op[monitor.MovedMessages], error) {
 	c, v := a.viewer(r)
 	if m.ToOrigin == (m.To.Name != "") {
 		return nil, core.Fail("move messages", core.Invalid, "specify either to or to_origin")
@@ -101,8 +107,8 @@ func (a *Admin) moveMessages(r *httpjson.Request, _ httpjson.None, m MoveMessage
 	case a.queues == nil:
 		return nil, errNoQueues
 	default:
-		return a.queues.PlanMove(r.Context(), by(v, r.Request), from.VHost, from.Name, to.Name,
-			cmp.Or(time.Duration(m.TimeLimit)*time.Millisecond, moveTime))
+		return a.queues.PlanMove(r.Context(), by(v, r.Request), from.VHost, from.Name, to.Name, monitor.MoveLimit{
+			Time: cmp.Or(time.Duration(m.TimeLimit)*time.Millisecond, moveTime), Messages: cmp.Or(limit.MaxMessages, math.MaxInt64)})
 	}
 	return nil, &core.Error{Op: "move messages", Name: from.Name, Kind: core.Invalid, Detail: why}
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -77,9 +78,10 @@ func (c *commands) reportMove(w io.Writer, from, destination string, moved int64
 // moveMessages repeats the request, which runs for a limited time, until it has moved the messages that were ready
 // before the first one. It therefore ends even if the source keeps receiving messages.
 func (c *commands) moveMessages(request map[string]any, destination string) (moved int64, err error) {
+	query := url.Values{}
 	for total := int64(-1); ; {
 		var result monitor.MovedMessages
-		if err := c.Call(http.MethodPost, "move-messages", nil, request, &result); err != nil {
+		if err := c.Call(http.MethodPost, "move-messages", query, request, &result); err != nil {
 			return moved, err
 		}
 		if moved += result.Moved; total < 0 {
@@ -92,6 +94,7 @@ func (c *commands) moveMessages(request map[string]any, destination string) (mov
 			return moved, fmt.Errorf("queue %q still has %s, but delivers none or %s is full; retry later",
 				request["from"], term.Count(result.Left, "message"), destination)
 		}
+		query.Set("max_messages", strconv.FormatInt(result.Remaining(), 10))
 	}
 }
 

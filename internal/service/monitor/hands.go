@@ -31,11 +31,17 @@ type Queues interface {
 	PlanPurge(ctx context.Context, by User, vhost, queue string) (*operation.Op[Purged], error)
 	// PlanRequeue plans to make a batch of the messages ready that the default delivery limit has set aside.
 	PlanRequeue(ctx context.Context, by User, vhost, queue string) (*operation.Op[Requeued], error)
-	// DeletedWith returns the deletions of those queues that end with the connection of their consumer.
-	DeletedWith(ctx context.Context, c *Client) []operation.Change
-	// PlanMove plans to move the ready messages to another queue of the virtual host, for at most the given time. If to is
-	// empty, it returns each dead letter to its original queue.
-	PlanMove(ctx context.Context, by User, vhost, from, to string, limit time.Duration) (*operation.Op[MovedMessages], error)
+	// DeletedWith returns the deletions of those queues that end with the connections of the clients.
+	DeletedWith(ctx context.Context, clients []*Client) []operation.Change
+	// PlanMove plans to move the ready messages to another queue of the virtual host. If to is empty, it returns each dead
+	// letter to its original queue.
+	PlanMove(ctx context.Context, by User, vhost, from, to string, limit MoveLimit) (*operation.Op[MovedMessages], error)
+}
+
+// MoveLimit ends one request of a move.
+type MoveLimit struct {
+	Time     time.Duration
+	Messages int64 // from the head of the source, including those that are skipped
 }
 
 // Requeued is the result of a requeue.
@@ -49,6 +55,15 @@ type MovedMessages struct {
 	Left  int64 `json:"left" doc:"the ready messages that remain in the source, except new ones; repeat the request until it is 0"`
 
 	Skipped []SkippedMessages `json:"skipped,omitempty" doc:"with to_origin, the messages that cannot be returned; left does not count them"`
+}
+
+// Remaining returns the number of messages that the next request of the same move may examine.
+func (m *MovedMessages) Remaining() int64 {
+	n := m.Left
+	for _, s := range m.Skipped {
+		n += s.Count
+	}
+	return n
 }
 
 // SkippedMessages are messages that stay in a queue because they cannot be returned to their original queue.

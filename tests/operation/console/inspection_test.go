@@ -3,8 +3,15 @@
 package console
 
 import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -13,6 +20,8 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"trine/internal/service/monitor"
+	"trine/internal/service/operation"
 	"trine/tests/support/nodes"
 )
 
@@ -75,6 +84,72 @@ func TestMoveDoesNotRepeatMessagesThatAreDeadLetteredAgain(t *testing.T) {
 		if err != nil || !strings.Contains(out, "Moved 100 messages") {
 			t.Errorf("the move to %s printed %q (%v), want %d moved messages", destination, out, err, count)
 		}
+	}
+}
+
+func TestReturnInSeveralRequestsDoesNotRepeatMessages(t *testing.T) {
+	c := sharedCluster(t)
+	ch := channel(t, c)
+	nodes.Check(t, ch.Confirm(false))
+	nodes.Must(ch.QueueDeclare("batched.dead", true, false, false, false, nil))(t)
+	nodes.Must(ch.QueueDeclare("batched", true, false, false, false,
+		amqp.Table{"x-message-ttl": 0, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "batched.dead"}))(t)
+	publishConfirmed(t, ch, "batched.dead", "not a dead letter")
+	publishConfirmed(t, ch, "batched", slices.Repeat([]string{"expires"}, 10)...)
+	awaitReady(t, ch, "batched.dead", 11)
+
+	// The first request ends early, as if its time were up, and its messages are back before the second one.
+	var first sync.Once
+	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "http", Host: c.Address(1, "http")}) }}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		forward := true
+		if strings.HasSuffix(r.URL.Path, "/api/trine/v1/move-messages") {
+			first.Do(func() {
+				forward = false
+				var result monitor.MovedMessages
+				if err := c.API("POST", "guest:guest", "trine/v1/move-messages?max_messages=5", `{"from":"batched.dead","to_origin":true}`, &result); err != nil {
+					t.Error(err)
+				}
+				awaitReady(t, ch, "batched.dead", 11)
+				result.Left = 6
+				_ = json.NewEncoder(w).Encode(result)
+			})
+		}
+		if forward {
+			proxy.ServeHTTP(w, r)
+		}
+	}))
+	defer server.Close()
+	out, _ := nodes.Trine("queue", "move", "batched.dead", "--to-origin", "--http", server.Listener.Addr().String())
+	if !strings.Contains(out, "moved 10 messages") {
+		t.Errorf("the command printed %q, want 10 moved messages", out)
+	}
+}
+
+func TestPlanForClosingConnectionsListsAllQueuesThatEnd(t *testing.T) {
+	c := sharedCluster(t)
+	mustRequest(t, c, "PUT", "users/closed", `{"password":"secret","tags":""}`)
+	mustRequest(t, c, "PUT", "permissions/%2F/closed", `{"configure":".*","write":".*","read":".*"}`)
+	for i := range 2 {
+		conn := nodes.Must(amqp.Dial("amqp://closed:secret@" + c.Hosts[i]))(t)
+		defer conn.Close()
+		ch := nodes.Must(conn.Channel())(t)
+		nodes.Check(t, ch.Confirm(false))
+		unconsumed := nodes.Must(ch.QueueDeclare(fmt.Sprint("closed.exclusive", i), false, false, true, false, nil))(t)
+		publishConfirmed(t, ch, unconsumed.Name, "a", "b")
+		nodes.Must(ch.QueueDeclare("closed.common", true, true, false, false, nil))(t)
+		nodes.Must(ch.Consume("closed.common", "", false, false, false, false, nil))(t)
+	}
+	var plan operation.Plan
+	nodes.Check(t, c.API("DELETE", "guest:guest", "trine/plan/trine/v1/client?user=closed", nil, &plan))
+	var deleted []string
+	for _, change := range plan.Changes {
+		if change.Kind == "queue" {
+			deleted = append(deleted, change.Name)
+		}
+	}
+	if want := []string{"closed.common", "closed.exclusive0", "closed.exclusive1"}; !slices.Equal(deleted, want) || plan.Messages != 4 {
+		t.Errorf("the plan deletes %q with %d messages, want %q with 4", deleted, plan.Messages, want)
 	}
 }
 

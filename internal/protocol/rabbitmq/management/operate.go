@@ -3,7 +3,6 @@ package management
 import (
 	"context"
 	"errors"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/apijson"
@@ -78,12 +77,12 @@ func (s *Server) PlanRequeue(ctx context.Context, by monitor.User, vhost, queue 
 }
 
 // PlanMove implements monitor.Queues.
-func (s *Server) PlanMove(ctx context.Context, by monitor.User, vhost, from, to string, limit time.Duration) (*operation.Op[monitor.MovedMessages], error) {
+func (s *Server) PlanMove(ctx context.Context, by monitor.User, vhost, from, to string, limit monitor.MoveLimit) (*operation.Op[monitor.MovedMessages], error) {
 	op, err := operations.MoveMessages(ctx, s.session(by), operations.Queue{VHost: vhost, Name: from}, to, limit)
 	return apijson.PlainOp("move messages", op, err)
 }
 
 // DeletedWith implements monitor.Queues.
-func (s *Server) DeletedWith(ctx context.Context, c *monitor.Client) []operation.Change {
-	return operations.DeletedWith(ctx, s.session(monitor.User{}), c)
+func (s *Server) DeletedWith(ctx context.Context, clients []*monitor.Client) []operation.Change {
+	return operations.DeletedWith(ctx, s.session(monitor.User{}), clients)
 }

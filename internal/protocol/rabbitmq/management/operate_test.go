@@ -3,6 +3,7 @@ package management
 import (
 	"context"
 	"fmt"
+	"math"
 	"net/http/httptest"
 	"slices"
 	"strings"
@@ -184,7 +185,7 @@ func applied[R any](op *operation.Op[R], err error) (result R, _ error) {
 }
 
 func (s *stage) move(from, to string) (moved, left int64, err error) {
-	result, err := applied(s.api.PlanMove(s.t.Context(), operator("guest"), "/", from, to, time.Minute))
+	result, err := applied(s.api.PlanMove(s.t.Context(), operator("guest"), "/", from, to, monitor.MoveLimit{Time: time.Minute, Messages: math.MaxInt64}))
 	return result.Moved, result.Left, err
 }
 

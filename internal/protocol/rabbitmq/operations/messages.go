@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/acl"
@@ -88,9 +87,9 @@ func Requeue(ctx context.Context, s *Session, q Queue) (*operation.Op[monitor.Re
 	return op, nil
 }
 
-// MoveMessages publishes the ready messages of a queue to another one in the same virtual host, for at most the given time.
+// MoveMessages publishes the ready messages of a queue to another one in the same virtual host, within a limit.
 // It stops when the destination is full. If to is empty, it returns each dead letter to its original queue.
-func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit time.Duration) (*operation.Op[monitor.MovedMessages], error) {
+func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit monitor.MoveLimit) (*operation.Op[monitor.MovedMessages], error) {
 	info, counted, err := s.inspectQueue(ctx, from, "basic.get")
 	if err != nil {
 		return nil, err
@@ -108,6 +107,8 @@ func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit 
 	if err != nil {
 		return nil, apijson.FromBroker(err)
 	}
+	left := max(0, info.Ready-limit.Messages)
+	info.Ready -= left
 	c, op := run(from, "Move the ready messages of"), new(operation.Op[monitor.MovedMessages])
 	if target == nil {
 		c = run(from, "Return the dead letters in")
@@ -116,7 +117,7 @@ func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit 
 		}
 	} else {
 		if c.Text += fmt.Sprintf(" to queue %q", to); counted {
-			c.Set("ready messages", english.Number(info.Ready), "0")
+			c.Set("ready messages", english.Number(info.Ready+left), english.Number(left))
 		}
 		if there, ok := s.count(ctx, target.Stream)[target.Stream.ID]; ok && target.Stream.Queue != nil {
 			if room, _ := target.Stream.Queue.Room(&there); room < info.Ready {
@@ -136,7 +137,7 @@ func MoveMessages(ctx context.Context, s *Session, from Queue, to string, limit 
 	return op, nil
 }
 
-func (s *Session) move(ctx context.Context, from Queue, to string, limit time.Duration) (result monitor.MovedMessages, err error) {
+func (s *Session) move(ctx context.Context, from Queue, to string, limit monitor.MoveLimit) (result monitor.MovedMessages, err error) {
 	conn := amqp091.OpenLocal(s.Front, s.Caller, from.VHost, s.Client)
 	defer conn.Close()
 	count := func(queue string) (int64, error) {
@@ -153,14 +154,15 @@ func (s *Session) move(ctx context.Context, from Queue, to string, limit time.Du
 	if err != nil {
 		return result, err
 	}
+	ready = min(ready, limit.Messages)
 	var moved int
 	var skipped map[string]int
 	if to == "" {
 		var returned *amqp091.Returned
-		returned, err = conn.Return(ctx, from.Name, int(ready), limit)
+		returned, err = conn.Return(ctx, from.Name, int(ready), limit.Time)
 		moved, skipped = returned.Moved, returned.Skipped
 	} else {
-		moved, err = conn.Move(ctx, from.Name, to, int(ready), uptime.Now().Add(limit))
+		moved, err = conn.Move(ctx, from.Name, to, int(ready), uptime.Now().Add(limit.Time))
 	}
 	result = monitor.MovedMessages{Moved: int64(moved), Left: ready - int64(moved)}
 	if err == nil {

@@ -23,10 +23,11 @@ const batchTime = 500; // milliseconds per request, which is also how long cance
 export async function moveInBatches(path, body, { signal, progress }) {
   let moved = 0;
   let total;
+  let limit = ''; // keeps later requests from moving new messages, which may be the moved ones, dead-lettered again
   progress(html`<div class="progress"><progress aria-label="Progress"></progress><span>Moving messages…</span></div>`);
   for (;;) {
     /** @type {MonitorMovedMessages} */
-    const batch = await post(path, { ...body, time_limit_ms: batchTime }).catch(e => {
+    const batch = await post(path + limit, { ...body, time_limit_ms: batchTime }).catch(e => {
       if (!moved || !(e instanceof Refusal)) throw e;
       throw new Refusal(e.status, e.message, [{ action: 'run', kind: 'queue', text: `Move ${several(moved, 'message')}` }, ...e.done]);
     });
@@ -34,6 +35,8 @@ export async function moveInBatches(path, body, { signal, progress }) {
     total ??= batch.moved + batch.left;
     if (!batch.left || moved >= total) return { ...batch, moved };
     if (signal.aborted || !batch.moved) return { ...batch, moved, stopped: signal.aborted ? 'canceled' : 'stalled' };
+    const remaining = (batch.skipped ?? []).reduce((sum, skipped) => sum + skipped.count, batch.left);
+    limit = `${path.includes('?') ? '&' : '?'}max_messages=${remaining}`;
     progress(html`<div class="progress"><progress aria-label="Progress" max=${total} value=${moved}></progress>
       <span>Moved ${count(moved)} of ${several(total, 'message')}</span></div>`);
   }
