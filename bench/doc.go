@@ -75,6 +75,11 @@
 // A wait is the longest time between two successes of a probing client, so it includes that client's pause of 2 or 20 ms.
 // The longest step of a restarted node counts from the time at which it is ready. The peers have smaller default sizes.
 //
+// # Console
+//
+// The console command times the web console's lists and search on a cluster with many queues and clients (console.go).
+// consoleViews repeats the requests of the console's pages, so update it when a page loads something else.
+//
 // # Serial sections
 //
 // A serial section is work that only one goroutine can run at a time. The ceiling command finds the busiest one:

@@ -210,7 +210,7 @@ func main() {
 		"catchup": catchUpMain, "ceiling": ceilingMain, "tier": tierMain, "neighbors": neighborsMain, generatorCommand: generatorMain,
 		"availability": availabilityMain, "dead-machine": deadMachineMain, "stalled": stalledMain, "replicas": replicasMain, drillCommand: drillMain,
 		"charts": chartsMain, "failover": failoverMain, "table": tableMain,
-		"cloud": cloudMain, "sweep": sweepMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
+		"cloud": cloudMain, "console": consoleMain, "sweep": sweepMain, "nodes": nodesMain, "bytes": bytesMain}[flag.Arg(0)]; other != nil {
 		if err := other(ctx, &o, flag.Args()[1:]); err != nil {
 			exit(ctx, err)
 		}
@@ -275,6 +275,7 @@ func usage() {
 		"       bench nodes [OPTION]...       idle cost of a node in clusters of different sizes\n"+
 		"       bench bytes [OPTION]...       disk and network bytes per message\n"+
 		"       bench streams [OPTION]...     cost of many idle streams, and their failover time\n"+
+		"       bench console [OPTION]...     lists and search of the web console, with many queues and clients\n"+
 		"       bench failover [WORKLOAD]...  failover and restart with many messages, queues, groups or sessions\n"+
 		"       bench calm [OPTION]...        spurious elections while other processes saturate the CPUs\n"+
 		"       bench catchup [OPTION]...     bandwidth of a replica that catches up, and its effect on live writes\n"+

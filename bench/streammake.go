@@ -89,8 +89,8 @@ const declarers = 32
 
 func (c *cluster) makeQueues(ctx context.Context, kind string, from, to int, spread bool) error {
 	args := amqp.Table{"x-queue-type": "classic"}
-	if kind == "quorum" {
-		args["x-queue-type"] = "quorum"
+	if kind == "quorum" || kind == "stream" {
+		args["x-queue-type"] = kind
 	}
 	var conns []*amqp.Connection
 	defer func() {

@@ -187,11 +187,8 @@ func (s *scale) create(ctx context.Context, c *cluster, kind string) (levels []l
 	if err := c.startTrine(ctx); err != nil {
 		return nil, err
 	}
-	if s.timeout > 0 {
-		set := exec.CommandContext(ctx, s.o.trine, "cluster", "failure-timeout", s.timeout.String(), "--http", trineHost(0)+":15672")
-		if out, err := set.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("set the failure timeout: %w: %s", err, out)
-		}
+	if err := c.setFailureTimeout(ctx, s.timeout); err != nil {
+		return nil, err
 	}
 	for _, n := range []int{0, s.streams / 10, s.streams} {
 		l, err := s.fill(ctx, c, kind, levels, n)
@@ -203,6 +200,18 @@ func (s *scale) create(ctx context.Context, c *cluster, kind string) (levels []l
 			l.created.Seconds(), l.led.Seconds())
 	}
 	return levels, os.WriteFile(filepath.Join(c.dir, completeFile), nil, 0o600)
+}
+
+// setFailureTimeout sets the cluster's failure timeout, unless it is 0.
+func (c *cluster) setFailureTimeout(ctx context.Context, timeout time.Duration) error {
+	if timeout == 0 {
+		return nil
+	}
+	set := exec.CommandContext(ctx, c.o.trine, "cluster", "failure-timeout", timeout.String(), "--http", trineHost(0)+":15672")
+	if out, err := set.CombinedOutput(); err != nil {
+		return fmt.Errorf("set the failure timeout: %w: %s", err, out)
+	}
+	return nil
 }
 
 // reopen starts all nodes on the data of an earlier run, and measures the idle cluster.

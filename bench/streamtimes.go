@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"trine/internal/service/monitor"
 )
 
 // timedPaths are the requests of Prometheus and of the console's main pages whose cost depends on the number of streams.
@@ -19,7 +21,7 @@ var timedPaths = []string{"/metrics", "/metrics/streams", "/api/trine/v1/overvie
 	"/api/trine/v1/streams/risk?without=1", "/api/queues?page=1&page_size=100"}
 
 // cacheAge is longer than the time for which a node reuses the result of a request.
-const cacheAge = 2500 * time.Millisecond
+const cacheAge = monitor.KeptFor + 500*time.Millisecond
 
 // timeRequests prints how long trine status and the timedPaths take on the first node.
 func (c *cluster) timeRequests(ctx context.Context) error {
