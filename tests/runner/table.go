@@ -214,11 +214,12 @@ var everyRelease = []part{
 
 	{name: "slow", tier: release, minutes: 11, reads: `Makefile README.md deploy docs release`, steps: []step{moreTools,
 		{parallel: 3, owns: []string{
-			// TestPeopleUseTheConsole visits the main pages in CI.
+			// TestPeopleUseTheConsole and TestPagesWorkForATeam visit the main pages in CI.
 			`./tests/operation/console TestAMQP10AndStreamConnectionsAreShown TestBackupsAreDownloadedAndRestored
 				TestChartsSurviveARestart TestConsoleSetsUpLeastPrivilegeForEachProtocol TestGroupsTransactionsAndBrokersAreManaged
 				TestLinksAreShown TestMessageSearch TestOverviewShowsAPendingRepair TestShovelsAreManaged TestSingleSignOn
-				TestTopicsQueuesAndClientsAreManaged TestUserIsBlockedAndUnblocked TestEveryDialogChangesOnlyWhatItStates`,
+				TestTopicsQueuesAndClientsAreManaged TestUserIsBlockedAndUnblocked TestEveryDialogChangesOnlyWhatItStates
+				TestEveryPageWorksForEveryUser`,
 			`./tests/operation/helm TestChart`,
 			`./tests/operation/manual TestTheManualsCommandsWork/docs/operate/DRILLS.md`,
 			`./tests/operation/installed TestTwoCommandsInstallFromARepository`,

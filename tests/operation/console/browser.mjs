@@ -15,7 +15,7 @@ const axe = fs.readFileSync(require.resolve('axe-core/axe.min.js'), 'utf8');
 export const home = process.env.CONSOLE_AT; // http://ADDRESS:15672/
 
 const patience = 60_000; // for each step: other tests run at the same time
-const desktop = { width: 1440, height: 900 };
+const desktop = { width: 1280, height: 800 };
 const phone = { width: 390, height: 844 };
 
 /** Starts a browser with one page. */
@@ -111,10 +111,11 @@ export async function checkPage(page, fragment) {
 
 /**
  * Checks the current page or open dialog: accessibility in both themes, that Tab reaches
- * every control, and that nothing overflows horizontally at 1,440 and 390 pixels.
+ * every control, and that nothing overflows horizontally at 1,280 and 390 pixels.
  * @param {string} name identifies the view in errors and in the names of screenshots
+ * @param {{ tablesFit?: boolean }} [options] with tablesFit, no table may need to be scrolled sideways
  */
-export async function checkView(page, name) {
+export async function checkView(page, name, { tablesFit = false } = {}) {
   if (await page.locator('dialog[open]').count()) await planned(page);
   const problems = await faults(page);
   await page.emulateMedia({ colorScheme: 'dark' });
@@ -122,8 +123,8 @@ export async function checkView(page, name) {
   problems.push(...(await unreachable(page)).map(e => `Tab does not reach ${e}`));
   for (const size of [phone, desktop]) {
     await page.setViewportSize(size);
-    const overflow = await page.evaluate(() => Math.max(
-      ...[...document.querySelectorAll('html, dialog[open]')].map(e => e.scrollWidth - e.clientWidth)));
+    const overflow = await page.evaluate(boxes => Math.max(...[...document.querySelectorAll(boxes)].map(e => e.scrollWidth - e.clientWidth)),
+      tablesFit ? 'html, dialog[open], .scroll' : 'html, dialog[open]');
     if (overflow > 0) problems.push(`overflows a width of ${size.width} by ${overflow} pixels`);
     for (const colorScheme of process.env.CONSOLE_SCREENSHOTS ? ['dark', 'light'] : []) {
       await page.emulateMedia({ colorScheme });

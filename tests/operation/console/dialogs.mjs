@@ -29,7 +29,7 @@ page.on('request', r => {
   if (r.method() !== 'GET' && !/\/api\/(trine\/plan\/|login)|\/inspect\?/.test(r.url())) sent.push(`${r.method()} ${r.url()} ${r.postData()}`);
 });
 
-const identityKeys = ['vhost', 'component', 'name', 'user', 'source', 'destination', 'routing_key', 'operation', 'with'];
+const identityKeys = ['vhost', 'component', 'name', 'user', 'source', 'destination', 'routing_key', 'operation', 'with', 'topics'];
 
 /** Returns the definitions, replication settings, shares and message counts, as entries by their identities. */
 async function snapshot(object) {
@@ -150,10 +150,15 @@ async function trial(spec, name, what, edit, times = 1) {
 
 async function exercise(title, spec) {
   let name = await prepare(spec);
-  const renewAfter = async result => { if (result.requests) name = await prepare(spec); };
+  const renewAfter = async result => {
+    if (!result.requests) return;
+    await spec.undo?.(name);
+    name = await prepare(spec);
+  };
   let filled = [];
   if (spec.values) {
     const result = await trial(spec, name, 'unchanged', async () => {});
+    if (spec.undo) assert.equal(result.error || '', '', 'unchanged');
     assert.deepEqual(result.changes, [], 'unchanged');
     await renewAfter(result);
     await openDialog(spec, name);
@@ -167,6 +172,7 @@ async function exercise(title, spec) {
   const result = await trial(spec, name, 'twice', () => (spec.values ? fill(spec.values, name) : checkView(page, `dialog ${title}`)), 2);
   assert.equal(result.error || '', '', 'twice');
   if (!spec.unplanned && !spec.mayBeIdle) assert.ok(result.requests, 'the valid values were not applied');
+  await spec.undo?.(name);
   if (spec.existing) {
     const again = await trial(spec, name, 'existing name', () => fill({ ...spec.values, ...spec.existing }, name));
     assert.deepEqual(again.changes, [], 'existing name');

@@ -21,18 +21,19 @@ func TestEveryDialogChangesOnlyWhatItStates(t *testing.T) {
 
 	device := paho.NewClient(paho.NewClientOptions().AddBroker("tcp://" + c.Address(1, "mqtt")).SetClientID("sensor").
 		SetProtocolVersion(4).SetKeepAlive(0).SetCleanSession(false).SetAutoReconnect(false).SetConnectTimeout(time.Minute))
-	await := func(token paho.Token) {
-		t.Helper()
-		if !token.WaitTimeout(time.Minute) || token.Error() != nil {
-			t.Fatalf("MQTT request failed or timed out: %v", token.Error())
-		}
-	}
-	await(device.Connect())
+	awaitMQTT(t, device.Connect())
 	defer device.Disconnect(0)
-	await(device.Publish("doors/front", 1, true, "open"))
+	awaitMQTT(t, device.Publish("doors/front", 1, true, "open"))
 
-	worker := nodes.Must(amqp.DialConfig("amqp://"+c.Hosts[0], amqp.Config{Properties: amqp.Table{"connection_name": "worker"}}))(t)
-	defer worker.Close()
+	go func() { // reconnects after each dialog that closes it, and ends with the cluster
+		for {
+			worker, err := amqp.DialConfig("amqp://"+c.Hosts[0], amqp.Config{Properties: amqp.Table{"connection_name": "worker"}})
+			if err != nil {
+				return
+			}
+			<-worker.NotifyClose(make(chan *amqp.Error, 1))
+		}
+	}()
 
 	nodes.Check(t, c.API("POST", "guest:guest", "trine/v1/rocketmq/topics", `{"name":"refunds","message_type":"transaction","queues":1}`, nil))
 	c.SendHalfMessage(t, "cashiers", "refunds", "x")

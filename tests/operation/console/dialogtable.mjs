@@ -1,4 +1,5 @@
 // All dialogs of the console, for dialogs.mjs. In each text, $ stands for the name of the objects that setup has created.
+import assert from 'node:assert/strict';
 import { api, cluster, home, login, until } from './browser.mjs';
 import { fullAccess, group, queue, ready, topic, user } from './fixtures.mjs';
 
@@ -10,6 +11,7 @@ import { fullAccess, group, queue, ready, topic, user } from './fixtures.mjs';
  * @property {Record<string, string|boolean>} [values] valid input, by the names of the fields; required if there are fields
  * @property {Record<string, string>} [existing] replaces some values for a second attempt, which must be refused
  * @property {boolean} [unplanned] it makes no administrative change, so it has no plan
+ * @property {(name: string) => Promise<unknown>} [undo] for a dialog whose defaults are a valid request; it runs after each change
  * @property {boolean} [mayBeIdle] its plan can be empty
  * @property {(name: string, page: object) => Promise<unknown>} [cleanup]
  */
@@ -77,6 +79,23 @@ async function restoreQueue(page, name) {
   await selectFile(page, 'Backup file', Buffer.from(await backup.arrayBuffer()), `Restore ${name}`);
 }
 
+const workers = async () => (await api('GET', 'trine/v1/clients?name=worker&fresh=true')).items;
+let worker; // the connection that the dialog closes; dialogs_test.go then opens another one
+const findWorker = async () => { [worker] = await workers(); };
+const reconnected = () => until('another connection', async () => (await workers()).map(c => c.id !== worker.id).join() === 'true');
+
+async function stopDrills() {
+  const running = async () => (await api('GET', 'trine/v1/drills')).items.filter(d => d.state === 'running');
+  assert.equal((await running()).length, 1);
+  await api('DELETE', `trine/v1/drills/${(await running())[0].id}`);
+  await until('the drill ends', async () => !(await running()).length);
+}
+
+async function drain(back) {
+  assert.equal(Boolean((await api('GET', 'trine/v1/nodes')).find(n => n.node === 3).draining), back);
+  await api('POST', 'trine/v1/nodes/drain', { node: 3, back });
+}
+
 /** @type {Record<string, Dialog>} The dialogs run in this order. */
 export const dialogs = {
   'keyboard shortcuts': { at: '#/', open: page => page.keyboard.press('?'), unplanned: true },
@@ -121,6 +140,7 @@ export const dialogs = {
   'unblock a user': { setup: name => api('PUT', `trine/v1/blocked-users/${name}`), at: '#/users', open: 'Unblock $' },
   'delete a user': { ...userPage, open: 'Delete user…' },
   'add a limit': { ...userPage, at: '#/limits', open: 'Add user limit', values: { owner: '$', value: '5' }, existing: { value: '6' } },
+  'add a topic limit': { at: '#/limits', open: 'Add topic limit', values: { owner: '$*', name: 'max-bytes', value: '5' }, existing: { value: '6' } },
   'edit a limit': { setup: limit, at: '#/limits', open: 'Edit max-channels for $', values: { value: '6' } },
   'remove a limit': { setup: limit, at: '#/limits', open: 'Remove max-channels for $' },
   'add an access rule': { ...userPage, at: '#/acls', open: 'Add rule', values: { user: '$', role: 'consumer', topic: 'orders', group: 'billing', host: '10.0.0.1' } },
@@ -165,7 +185,8 @@ export const dialogs = {
   'delete a retained message': { at: '#/retained', open: /^Delete message/ },
   'show an MQTT session': { at: '#/sessions', open: 'Details of sensor', unplanned: true },
   'delete an MQTT session': { at: '#/sessions', open: 'Delete session sensor' },
-  'close a connection': { at: '#/connections?name=worker', open: /^Close connection/ },
+  'close a connection': { at: '#/connections?name=worker', open: /^Close connection/, values: { reason: 'Maintenance' },
+    undo: reconnected, setup: findWorker },
 
   'change your own password': { at: '#/', open: 'Change password…', values: { current: 'secret', password: 'other', repeated: 'other' },
     setup: (name, page) => user(name, 'management').then(() => login(page, name, 'secret')), cleanup: (_, page) => login(page) },
@@ -174,10 +195,10 @@ export const dialogs = {
   'change the mode of a broker': { at: '#/brokers/broker-1', open: 'Change mode', values: { mode: 'sync' } },
   'pause a link': { setup: name => api('POST', 'trine/v1/links', { name, kind: 'kafka', from: [process.env.LINK_SOURCE], topics: ['none'] }),
     at: '#/links/$', open: 'Pause' },
-  'run a drill': { ...queuePage, open: 'Run drill' },
+  'run a drill': { ...queuePage, open: 'Run drill', values: { fault: 'handover' }, undo: stopDrills },
   'rebalance leaders': { at: '#/nodes', open: 'Rebalance leaders', mayBeIdle: true },
-  'drain a node': { at: '#/nodes/3', open: 'Drain' },
-  'cancel a drain': { at: '#/nodes/3', open: 'Cancel drain' },
+  'drain a node': { at: '#/nodes/3', open: 'Drain', values: { fewer: false }, undo: () => drain(true) },
+  'cancel a drain': { setup: () => drain(false), at: '#/nodes/3', open: 'Cancel drain' },
   'elect a leader': { setup: outage, at: '#/', open: /^Elect the replica/ },
   'remove a node': { at: '#/nodes/3', open: 'Remove node…', values: { force: true } },
 };

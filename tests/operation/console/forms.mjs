@@ -191,6 +191,19 @@ await run(page, {
     await api('DELETE', 'queues/%2F/forms.moved');
   },
 
+  async 'a move in several requests leaves the messages that arrive meanwhile'() {
+    await Promise.all([queue('forms.busy', 5), queue('forms.calm')]);
+    await openDialog('#/queues/%2F/forms.busy', 'Move messages…');
+    await fill({ to: 'forms.calm' });
+    await page.route('**/api/trine/v1/move-messages?*', async route => { // as if its time had ended after two messages
+      const first = await (await route.fetch({ url: route.request().url() + '&max_messages=2' })).json();
+      await publish('amqp', 'forms.busy', 4);
+      await route.fulfill({ json: { ...first, left: 3 } });
+    }, { times: 1 });
+    await submit('Move messages');
+    assert.deepEqual([await ready('forms.busy'), await ready('forms.calm')], [4, 5]);
+  },
+
   async 'a move into a limited queue lists what it did before it failed'() {
     await queue('forms.failed', 5);
     await queue('forms.small', 0, { 'x-max-length': 2 });
@@ -290,6 +303,27 @@ await run(page, {
     await heading(name).waitFor();
     for (const address of [`#/users/${name}`, `#/policies/%2F/${name}`, '#/policies', '#/limits']) await checkPage(page, address);
     for (const path of ['queues/%2F/', 'policies/%2F/', 'users/']) await api('DELETE', path + name);
+  },
+
+  async 'the limits of sizes, topics and rates are added, edited and removed'() {
+    const stored = async () => [...(await api('GET', 'trine/v1/limits')).items.filter(l => l.limit === 'max-bytes').map(l => [l.name, l.max]),
+      ...(await api('GET', 'trine/v1/kafka/quotas')).items.map(q => [q.entity.user, q.limits.producer_byte_rate])];
+    const added = [['topic', 'forms.big*', 'max-bytes'], ['virtual host', 'forms.team', 'max-bytes'], ['user', 'forms.app', 'kafka-produce-rate']];
+    for (const [kind, owner, name] of added) {
+      await openDialog('#/limits', `Add ${kind} limit`);
+      await fill({ owner, name, value: '3', unit: 'GB' });
+      await submit('Save');
+    }
+    await openDialog('#/limits', 'Edit max-bytes for forms.big*');
+    assert.equal(await field('value').inputValue(), '3');
+    await fill({ value: '4' });
+    await submit('Save');
+    assert.deepEqual(await stored(), [['forms.big*', 4e9], ['forms.team', 3e9], ['forms.app', 3e9]]);
+    for (const [, owner, name] of added) {
+      await openDialog('#/limits', `Remove ${name} for ${owner}`);
+      await submit('Remove');
+    }
+    assert.deepEqual(await stored(), []);
   },
 
   async 'connection limits are added on all three pages, and the user of a team sees only her own'() {

@@ -1,6 +1,6 @@
 // A node is drained, and then one and two of three nodes fail.
 import assert from 'node:assert/strict';
-import { api, checkView, cluster, go, login, open, run, until } from './browser.mjs';
+import { api, checkView, cluster, go, home, login, open, run, until } from './browser.mjs';
 
 const { page, dialog, confirm, heading } = await open();
 const button = name => page.getByRole('button', { name, exact: true });
@@ -93,15 +93,22 @@ await run(page, {
     await showsTheStepsOfStatus(/^restart nodes 2 and 3/);
     assert.doesNotMatch(await page.getByRole('table', { name: 'Needs attention' }).innerText(), /network/);
     await until('the loss of quorum', async () => (await api('GET', 'trine/v1/nodes?brief=true')).some(n => n.state === 'alone'));
-    const failed = [];
-    for (const address of ['nodes', 'nodes/1', 'nodes/3', 'durability', 'queues', 'queues/%2F/safe', 'exchanges', 'shared', 'groups', 'transactions',
-      'connections', 'channels', 'events', 'users', 'acls', 'vhosts', 'policies', 'shovels', 'federation', 'links', 'limits', 'brokers', 'audit',
-      'sessions', 'retained', 'backups', 'definitions']) {
+    for (const address of ['nodes', 'nodes/1', 'nodes/3', 'durability', 'queues', 'queues/%2F/safe']) { // tour.mjs visits all pages
       await go(page, '#/' + address);
-      const problem = page.locator('main > .empty:has(a[href="#/"])');
-      if (await problem.count()) failed.push([address, /cannot reach a majority/.test(await problem.innerText())]);
+      assert.equal(await page.locator('main > .empty:has(a[href="#/"])').count(), 0, address);
     }
-    // Only a majority has the data of these pages, and they say so.
-    assert.deepEqual(failed, [['transactions', true], ['sessions', true], ['retained', true]]);
+    for (const address of ['#/transactions', '#/sessions', '#/retained']) { // only a majority has their data
+      await go(page, address);
+      await page.getByText('cannot be listed now. This node cannot reach a majority').waitFor();
+    }
+    await page.getByRole('link', { name: 'View the outage' }).click();
+    await showsTheStepsOfStatus(/^restart nodes 2 and 3/);
+  },
+
+  async 'without a majority, a logout says that a copy of the session stays valid'() {
+    await page.locator('.top summary').click();
+    await button('Log out').click();
+    await page.getByRole('alert').getByText(/Logout was incomplete: .*cookie stays valid/).waitFor();
+    assert.equal((await page.request.get(home + 'api/whoami')).status(), 401);
   },
 });

@@ -1,6 +1,6 @@
 // Single sign-on with a real identity provider, through a load balancer with a path prefix.
 import assert from 'node:assert/strict';
-import { checkView, go, home, login, open, run, until } from './browser.mjs';
+import { checkView, cluster, go, home, login, open, run, until } from './browser.mjs';
 
 const { page, heading } = await open();
 const signOn = page.getByRole('button', { name: 'Log in with single sign-on' });
@@ -87,5 +87,21 @@ await run(page, {
   async 'a local user logs in with a password'() {
     await login(page);
     assert.equal(await userMenu.textContent(), 'guest');
+  },
+
+  async 'without a majority, logging out still ends both sessions'() {
+    await page.context().clearCookies();
+    await page.goto(home);
+    await signOnAs('bob');
+    await userMenu.waitFor();
+    for (const node of [2, 3]) cluster('kill', node);
+    await until('the loss of quorum', async () => (await (await page.request.get(home + 'api/trine/v1/overview')).json()).old);
+    await userMenu.click();
+    await page.getByRole('button', { name: 'Log out' }).click();
+    await page.getByRole('button', { name: 'Sign out' }).click();
+    await signOn.waitFor();
+    assert.equal(await whoamiStatus(), 401);
+    await openProvider();
+    await page.locator('input[name=username]').waitFor();
   },
 });

@@ -17,11 +17,18 @@ import (
 )
 
 // balancer returns the URL of a proxy that serves the console below a path prefix, and sends each request to the
-// next node. It is on another site than the identity provider, so the browser applies its SameSite rules.
+// next running node. It is on another site than the identity provider, so the browser applies its SameSite rules.
 func balancer(t *testing.T, c *nodes.Cluster) string {
 	var requests atomic.Int64
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		r.SetURL(&url.URL{Scheme: "http", Host: c.Hosts[int(requests.Add(1))%len(c.Hosts)] + ":15672"})
+		for range c.Hosts {
+			address := c.Hosts[int(requests.Add(1))%len(c.Hosts)] + ":15672"
+			if conn, err := net.Dial("tcp", address); err == nil {
+				conn.Close()
+				r.SetURL(&url.URL{Scheme: "http", Host: address})
+				return
+			}
+		}
 	}}
 	listener, err := net.Listen("tcp", "127.0.21.9:0")
 	if err != nil {
@@ -47,6 +54,7 @@ func TestSingleSignOn(t *testing.T) {
 	home := balancer(t, c)
 	p.SetApp("console", provider.App{Redirects: []string{home + "js/oidc-oauth/login-callback.html"}, Logout: []string{home}, Refresh: true})
 	p.SetUser("alice", provider.Identity{Scopes: []string{"rabbitmq.tag:administrator", "rabbitmq.configure:*/*"}, Lifetime: 5 * time.Second})
+	p.SetUser("bob", provider.Identity{Scopes: []string{"rabbitmq.tag:monitoring"}, Lifetime: time.Hour})
 	p.SetUser("guest", provider.Identity{Scopes: []string{"rabbitmq.read:*/*"}})
 	runStories(t, c, "sso.mjs", "CONSOLE_AT="+home, "CONSOLE_PROVIDER="+p.Issuer, "CONSOLE_PASSWORD="+provider.Secret)
 }

@@ -17,6 +17,9 @@ export class Refusal extends Error {
     this.status = status;
     this.done = done;
   }
+
+  /** Whether the node responds, but lacks other nodes that the request needs. */
+  get isOutage() { return this.status === 503 || this.status === 504; }
 }
 
 /**

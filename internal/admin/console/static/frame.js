@@ -5,7 +5,7 @@ import { changeOwnPassword } from './password.js';
 import { to } from './route.js';
 import { search } from './search.js';
 import { logOut } from './session.js';
-import { clock } from './text.js';
+import { clock, sentence } from './text.js';
 
 const screens = [['Overview', '#/', ['']], ['Queues and topics', '#/queues', ['queues', 'topics', 'exchanges', 'shared']],
   ['Groups', '#/groups', ['groups', 'transactions']], ['Clients', '#/connections', ['connections', 'clients', 'channels', 'sessions', 'retained', 'events']],
@@ -24,7 +24,7 @@ export function frame(app) {
       <button type="button" class="find" @click=${() => search(page.may)} aria-label="Search">${icon('search')}<span>Search</span><kbd>/</kbd></button>
       <span class="age">${page.at ? html`<span>Updated</span> <time>${clock(page.at)}</time>` : nothing}</span>
       <button type="button" class="quiet" @click=${() => { theme(); page.draw(); }} aria-label=${`Theme: ${themeNow()}`} title=${`Theme: ${themeNow()}`}>${icon('theme')}</button>
-      <details class="menu"><summary>${me.name}${icon('down')}</summary><ul>
+      <details class="menu"><summary><span>${me.name}</span>${icon('down')}</summary><ul>
         <li class="said">${me.tags.join(', ') || 'no tags'}</li>
         ${me.is_internal_user === false ? nothing : html`<li><button type="button" @click=${changeOwnPassword}>Change password…</button></li>`}
         <li><button type="button" @click=${logOut}>Log out</button></li></ul></details>
@@ -40,6 +40,10 @@ function content(page) {
   if (page.data !== undefined) return page.module.view(page.data, page);
   const title = html`<h1 tabindex="-1">${page.title ?? 'Trine'}</h1>`;
   if (!page.problem) return html`${title}<p class="quiet">Loading…</p>`;
+  if (page.problem.isOutage) {
+    return html`${title}<div class="empty"><p><b>The cluster cannot provide this page now.</b> ${sentence(page.problem.message)}</p>
+      <a href="#/">View the outage</a></div>`;
+  }
   return html`${title}<div class="empty"><p>${{ 403: 'You do not have permission to view this page.', 404: 'This page does not exist, or you do not have permission to view it.' }[page.problem.status] ?? page.problem.message}</p>
     <a href="#/">Overview</a></div>`;
 }

@@ -1,6 +1,7 @@
 // The keyboard: what works on every page.
 import { html } from './lit/lit-html.js';
 import { ask } from './dialog.js';
+import { closeMenu } from './parts.js';
 
 const screens = { o: ['Overview', '#/'], q: ['Queues and topics', '#/queues'], g: ['Groups', '#/groups'],
   c: ['Clients', '#/connections'], d: ['Durability', '#/durability'], n: ['Nodes', '#/nodes'], a: ['Admin', '#/policies'] };
@@ -30,7 +31,7 @@ export function listen(search) {
   let went = 0; // when g was pressed
   addEventListener('keydown', e => {
     if (e.ctrlKey || e.metaKey || e.altKey) return;
-    if (e.key === 'Escape') document.querySelectorAll('details.menu[open]').forEach(close);
+    if (e.key === 'Escape') document.querySelectorAll('details.menu[open]').forEach(closeMenu);
     // A dialog that has just closed can keep the focus until the browser renders the next frame.
     if (e.target.closest('dialog:not([open])')) e.target.blur();
     if (document.querySelector('dialog[open]') || writes(document.activeElement) || !document.querySelector('main')) return;
@@ -45,9 +46,4 @@ export function listen(search) {
   addEventListener('click', e => {
     for (const menu of document.querySelectorAll('details.menu[open]')) if (!menu.contains(e.target)) menu.open = false;
   });
-}
-
-function close(menu) {
-  menu.open = false;
-  menu.querySelector('summary').focus();
 }

@@ -51,10 +51,15 @@ let timer;
 const draw = () => {
   const { page } = app;
   if (!app.asked) return;
+  const focused = document.activeElement?.closest('main *');
   render(app.me ? frame(app) : login(app, begin), document.body);
+  // Without this, the keyboard would start from the top after a row, a button or the heading of a loading page has gone.
+  if (focused && (!focused.isConnected || focused.disabled)) focusHeading();
   const name = app.me && page?.title;
   document.title = [name, app.cluster || 'Trine'].filter(Boolean).join(' · ');
 };
+
+const focusHeading = () => document.querySelector('main h1')?.focus({ preventScroll: true });
 
 /** Makes the page of an address; the same one if only the query is another. */
 async function show() {
@@ -82,7 +87,7 @@ async function show() {
   reveal();
   if (!same && before && app.me) {
     scrollTo(0, 0);
-    document.querySelector('main h1')?.focus({ preventScroll: true });
+    focusHeading();
   }
   await loaded;
 }
@@ -96,8 +101,9 @@ function reveal() {
   }
 }
 
-function change({ route, state }, query, quietly) {
+function change({ state }, query, quietly) {
   if (state !== app.page.state) return; // a filter's timer can fire after the user has left its page
+  const { route } = app.page; // or after the user has sorted its list
   const address = to(route.page, ...route.args) + ask({ ...route.query, ...query });
   history[quietly ? 'replaceState' : 'pushState'](null, '', address);
   show();

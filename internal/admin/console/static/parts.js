@@ -19,6 +19,14 @@ export const icon = name => html`<svg class="icon" viewBox="0 0 16 16" aria-hidd
 /** A state, as a word and a sign: tone is ok, warn, bad or idle; of a notice also info. */
 export const state = (tone, word) => html`<span class="state ${tone}">${icon(tone)}${word}</span>`;
 
+/**
+ * Returns a link to a node's page, or only the text if the user may not open that page.
+ * @param {{ may: (tag: string) => boolean }} page
+ * @param {number|string} node
+ * @param {unknown} [text]
+ */
+export const nodeLink = (page, node, text = node) => (page.may('monitoring') ? html`<a href=${to('nodes', node)}>${text}</a>` : text);
+
 /** A quiet label beside a name. */
 export const label = text => (text ? html`<span class="label">${text}</span>` : nothing);
 
@@ -52,11 +60,17 @@ export const tabs = (name, list) => html`<nav class="tabs" aria-label=${name}>${
 export const crumbs = (...list) => html`<nav class="crumbs" aria-label="Breadcrumb">${list.filter(Boolean).map(([name, href], i) =>
   html`${i ? html`<span aria-hidden="true">/</span>` : nothing}<a href=${href}>${name}</a>`)}</nav>`;
 
+/** Closes a menu and focuses its button, to which a dialog that one of its items opens then returns. */
+export function closeMenu(details) {
+  details.open = false;
+  details.querySelector('summary').focus();
+}
+
 /** What can be done beside the main action: [name, function, danger]. */
 export function menu(name, list) {
   const items = list.filter(Boolean);
   if (!items.length) return nothing;
-  const run = fn => e => { e.target.closest('details').open = false; fn(); };
+  const run = fn => e => { closeMenu(e.target.closest('details')); fn(); };
   return html`<details class="menu"><summary>${name}${icon('down')}</summary><ul>${items.map(([text, fn, danger]) =>
     html`<li class=${danger ? 'apart' : ''}><button type="button" class=${danger ? 'danger' : ''} @click=${run(fn)}>${text}</button></li>`)}
     </ul></details>`;

@@ -76,7 +76,7 @@ function rulesTable(page, rules, empty) {
   ].filter(Boolean);
   const rows = rules.slice(0, rowsMax);
   const more = html`<p class="quiet">Showing ${rowsMax} of ${count(rules.length)} rules.</p>`;
-  return html`${table(page, { caption: title, class: 'rules', rows, key: rule => rule.id, empty, columns })}
+  return html`${table(page, { caption: title, rows, key: rule => rule.id, empty, columns })}
     ${rules.length > rowsMax ? more : nothing}`;
 }
 
@@ -89,7 +89,7 @@ function userCell(rule) {
 /** @param {Rule} rule */
 function accessCell(rule) {
   return html`${rule.effect === 'allow' ? state('ok', 'allow') : state('bad', 'deny')}
-    <span class="words">${rule.operation}</span>`;
+    ${rule.operation}`;
 }
 
 /** @param {Rule} rule */

@@ -67,7 +67,7 @@ export function view({ source, items, more, incomplete, missing, warnings }, pag
     ${warnings?.map(text => notice('warn', text[0].toUpperCase() + text.slice(1)))}
     ${tools(page)}
     ${table(page, {
-      caption: title, class: 'wrapping', rows: items, key: r => r.id,
+      caption: title, rows: items, key: r => r.id,
       empty: nothingYet(page, 'name', html`<p>No records were found.</p>`),
       columns: [
         { name: 'Time', cell: r => html`<time datetime=${r.time}>${moment(Date.parse(r.time))}</time>` },

@@ -136,7 +136,7 @@ function contents(page, items) {
   const button = item => html`<button type="button" aria-label=${`Restore ${item.name}`} ?disabled=${running(transfers.restore)}
     @click=${() => askRestore(page.state, only(item))}>Restore…</button>`;
   return section('Contents of the file', html`${table(page, {
-    caption: 'Contents of the file', class: 'wrapping', rows: items.slice(0, rowsMax), empty: 'No topics or queues.',
+    caption: 'Contents of the file', rows: items.slice(0, rowsMax), empty: 'No topics or queues.',
     key: item => [item.protocol, item.vhost, item.name].join('\n'),
     columns: [
       { name: 'Name', cell: item => html`${item.name} <small>${item.vhost === '/' ? nothing : item.vhost}</small>` },

@@ -31,7 +31,7 @@ function blockResult(result) {
     <p>Next steps:</p><ul class="lines">${result.next?.map(step => html`<li>${step}</li>`)}</ul>`;
 }
 
-const jobTable = jobs => html`<div class="scroll"><table class="wrapping"><caption>Shovels, upstreams and links</caption>
+const jobTable = jobs => html`<div class="scroll"><table><caption>Shovels, upstreams and links</caption>
   <thead><tr><th scope="col">Kind</th><th scope="col">Name</th><th scope="col">Reason</th></tr></thead>
   <tbody>${jobs.map(j => html`<tr><td>${j.kind}</td><td>${j.name} <small>${j.vhost}</small></td><td>${j.reason}</td></tr>`)}</tbody></table></div>`;
 
@@ -49,7 +49,7 @@ export const unblockUser = name => ask({
  * @param {AuthBlockedUser[]} all
  */
 export const blockedUsers = (page, all) => (all.length ? section('Blocked users', table(page, {
-  caption: 'Blocked users', class: 'wrapping', rows: all, key: b => b.name,
+  caption: 'Blocked users', rows: all, key: b => b.name,
   columns: [
     { name: 'Name', grow: true, cell: b => b.name },
     { name: 'Since', wide: true, cell: b => moment(b.since) },

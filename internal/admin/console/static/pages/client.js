@@ -70,7 +70,7 @@ export function view({ client: c, sources }, page) {
         ${mayClose(page, c) ? html`<button type="button" @click=${() => close(c, '#/connections')}>Close…</button>` : nothing}</div></div>
     ${facts(['Protocol', protocolOf(c)], c.unacked !== undefined && ['Unacked', count(c.unacked)], ['In', flow(c.in)], ['Out', flow(c.out)], ['Age', ago(c.since)])}
     ${section('Consumes', table(page, {
-      caption: 'Consumes', class: 'wrapping', rows: sources, key: s => `${s.group}\n${s.name}`,
+      caption: 'Consumes', rows: sources, key: s => `${s.group}\n${s.name}`,
       empty: queues ? 'This client has no consumers.' : 'No consumer group has assigned partitions to this client.',
       columns: [
         { name: queues ? 'Queue' : 'Topic', grow: true, cell: link },

@@ -2,7 +2,7 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { call, maybe } from '../api.js';
 import { ask } from '../dialog.js';
-import { filter, nothingYet, notice, state, tabs } from '../parts.js';
+import { filter, nodeLink, nothingYet, notice, state, tabs } from '../parts.js';
 import { protocols, queueProtocol } from '../protocols.js';
 import { ask as query, to, toClient } from '../route.js';
 import { table } from '../table.js';
@@ -43,7 +43,7 @@ export function view({ list, refused }, page) {
       <label class="check"><input type="checkbox" .checked=${!!page.route.query.each}
         @change=${e => page.ask({ each: e.target.checked ? 1 : undefined, page: undefined })}><span>Show each connection</span></label></div>
     ${table(page, {
-      caption: 'Connected clients', class: 'wrapping', rows: list.items, list, key: c => `${c.node}\n${c.id ?? c.address}`,
+      caption: 'Connected clients', rows: list.items, list, key: c => `${c.node}\n${c.id ?? c.address}`,
       empty: nothingYet(page, 'name', html`<p>No clients are connected.</p>`),
       columns: [
         { name: 'Client', sort: 'name', cell: c => html`${nameLink(c)}${c.name ? html` <small>${origin(c)}</small>` : nothing}${
@@ -52,7 +52,7 @@ export function view({ list, refused }, page) {
         { name: 'Protocol', wide: true, short: true, sort: 'protocol', cell: protocolOf },
         { name: 'Software', wide: true, cell: c => c.software ?? none },
         { name: 'Channels', number: true, wide: true, cell: channelsLink },
-        { name: 'Node', number: true, wide: true, sort: 'node', cell: nodeLinks },
+        { name: 'Node', number: true, wide: true, sort: 'node', cell: c => nodeLinks(page, c) },
         { name: 'In', number: true, wide: true, sort: 'in', cell: c => flow(c.in) },
         { name: 'Out', number: true, wide: true, sort: 'out', cell: c => flow(c.out) },
         { name: 'Unacked', number: true, wide: true, sort: 'unacked', cell: c => count(c.unacked) },
@@ -71,9 +71,9 @@ export const qualifiedUser = c => (c.auth_backend ? `${c.auth_backend}:${c.user}
 
 const origin = c => (c.connections ? `${c.address}, ${several(c.connections.length, 'connection')}` : c.address);
 
-function nodeLinks(c) {
+function nodeLinks(page, c) {
   const nodes = [...new Set(connectionsOf(c).map(one => one.node))].sort((a, b) => a - b);
-  return nodes.map((node, i) => html`${i ? ', ' : ''}<a href=${to('nodes', node)}>${node}</a>`);
+  return nodes.map((node, i) => html`${i ? ', ' : ''}${nodeLink(page, node)}`);
 }
 
 /** @type {Record<string, string>} RabbitMQ's protocols other than AMQP 0-9-1. The variants of MQTT and STOMP need no title. */

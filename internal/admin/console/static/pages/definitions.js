@@ -53,7 +53,7 @@ async function upload({ file: { files: [file] }, vhost: { value: vhost } }) {
   await ask({
     title: `Import ${file.name}`, action: 'Import', wide: true,
     text: vhost ? `The file is imported into virtual host "${vhost}". Users, permissions and other cluster-wide sections are ignored, `
-      + 'and existing queues and exchanges keep their settings.' : 'Objects that the file does not mention are kept.',
+      + 'and existing queues and exchanges keep their settings. The plan lists those that differ.' : 'Objects that the file does not mention are kept.',
     requests: () => ({ method: 'POST', path: path(vhost), body }),
     done: 'Imported the definitions.',
   });

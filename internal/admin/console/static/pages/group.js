@@ -131,7 +131,7 @@ function resetOffsets(g) {
 }
 
 /** @param {MonitorMove[]} list */
-const offsetChanges = list => html`<div class="scroll"><table class="wrapping"><caption>Offset changes</caption>
+const offsetChanges = list => html`<div class="scroll"><table><caption>Offset changes</caption>
   <thead><tr><th scope="col">Partition</th><th scope="col" class="number">Previous offset</th><th scope="col" class="number">New offset</th></tr></thead>
   <tbody>${list.map(p => html`<tr><td>${p.topic} ${p.broker} ${p.partition}</td><td class="number">${count(p.from)}</td>
     <td class="number">${count(p.to)}</td></tr>`)}</tbody></table></div>`;

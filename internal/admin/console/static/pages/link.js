@@ -64,7 +64,7 @@ function connection(link) {
 function objectTable(link, page) {
   const nameCell = o => html`${o.name}${o.problem ? html`<div><small>${o.problem}</small></div>` : nothing}`;
   return table(page, {
-    caption: 'Objects', class: 'wrapping', rows: link.objects, key: o => o.name,
+    caption: 'Objects', rows: link.objects, key: o => o.name,
     columns: [
       { name: 'Name', grow: true, cell: nameCell },
       { name: 'State', short: true, wide: true, cell: o => o.state ?? (o.problem ? 'failing' : 'lagging') },

@@ -67,4 +67,4 @@ export const view = ({ items }, page) => html`
   <div class="head"><h1 tabindex="-1">${title}</h1></div>
   ${adminTabs(page)}
   ${items.map(lossNotice)}
-  ${table(page, { caption: 'Links', class: 'wrapping', rows: items, key: link => link.name, empty, columns })}`;
+  ${table(page, { caption: 'Links', rows: items, key: link => link.name, empty, columns })}`;

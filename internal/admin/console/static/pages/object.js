@@ -2,7 +2,7 @@
 import { html, nothing } from '../lit/lit-html.js';
 import { maybe, part } from '../api.js';
 import { charts } from '../history.js';
-import { crumbs, facts, label, menu, notice, pairs, section, state, tabs } from '../parts.js';
+import { crumbs, facts, label, menu, nodeLink, notice, pairs, section, state, tabs } from '../parts.js';
 import { partitionTerm, protocols, queueProtocol, topicProtocols } from '../protocols.js';
 import { ask as query, to, toGroup } from '../route.js';
 import { table } from '../table.js';
@@ -113,7 +113,7 @@ const consumers = (page, o) => section('Consumers', table(page, {
     { name: 'Client', grow: true, cell: c => (c.address ? html`<a href=${to('connections', { name: c.address })}>${c.client || c.address}</a>${
       c.client ? html` <small>${c.address}</small>` : nothing}` : html`<code>${c.tag}</code>`) },
     { name: 'Consumer tag', wide: true, cell: c => html`<code>${c.tag}</code>` },
-    { name: 'Node', number: true, wide: true, cell: c => html`<a href=${to('nodes', c.node)}>${c.node}</a>` },
+    { name: 'Node', number: true, wide: true, cell: c => nodeLink(page, c.node) },
     { name: 'State', cell: c => (!c.active ? state('idle', 'standby') : c.free === 0 ? state('warn', 'at prefetch limit') : state('ok', 'active')) },
     { name: 'Unacked', number: true, cell: c => html`${count(c.unacked)}${c.free === undefined ? nothing : html`<small> of ${count(c.unacked + c.free)}</small>`}` },
   ],
@@ -172,7 +172,7 @@ const partitions = (page, o, browsable) => section(partitionTerm(o.protocol) + '
   caption: partitionTerm(o.protocol) + 's', rows: o.partition_list ?? [], key: p => p.stream ?? p.partition,
   columns: [
     { name: partitionTerm(o.protocol), cell: p => partitionLink(page.route, p, browsable) },
-    { name: 'Leader', cell: p => (p.leader ? html`<a href=${to('nodes', p.leader)}>node ${p.leader}</a>` : state('bad', 'none')) },
+    { name: 'Leader', cell: p => (p.leader ? nodeLink(page, p.leader, `node ${p.leader}`) : state('bad', 'none')) },
     { name: 'Replicas', wide: true, cell: p => (p.copies ?? []).map((c, i) => html`${i ? ', ' : ''}${copyState(c, `node ${c.node}`)}`) },
     { name: 'First offset', number: true, wide: true, cell: p => count(p.first) },
     o.tier && { name: 'First local offset', number: true, wide: true, cell: p => count(p.tier?.first_local_offset) },
@@ -202,7 +202,7 @@ function copies(page, o) {
   return section('Replicas', html`${list.length ? table(page, {
     caption: 'Replicas', rows: list, key: c => c.node,
     columns: [
-      { name: 'Node', cell: c => html`<a href=${to('nodes', c.node)}>node ${c.node}</a>` },
+      { name: 'Node', cell: c => nodeLink(page, c.node, `node ${c.node}`) },
       { name: 'State', cell: c => copyState(c) },
       { name: 'Lag', number: true, cell: c => (c.leads || c.behind === undefined ? none : html`${count(c.behind)}${c.state === 'in_sync' || !c.behind_ms ? nothing : html`<small> for ${lasting(c.behind_ms)}</small>`}`) },
     ],

@@ -1,7 +1,7 @@
 // Is anything wrong? First what is broken, then what gets worse, then the totals.
 import { html, nothing } from '../lit/lit-html.js';
 import { charts } from '../history.js';
-import { facts, notice, section, state } from '../parts.js';
+import { facts, nodeLink, notice, section, state } from '../parts.js';
 import { protocols, topicProtocols } from '../protocols.js';
 import { to, toGroup, toObject } from '../route.js';
 import { table } from '../table.js';
@@ -70,7 +70,7 @@ function next(o, page) {
     : html`${state('bad', 'metadata')} ${r.stops_count ? html`and ${which(r, r.stops_count, r.stops)}` : nothing}`);
   const rows = candidates(o).map(c => ({ ...c, ...page.state.risks?.of[c.query] }));
   const name = r => (r.zone !== undefined ? `Zone ${r.zone}`
-    : page.may('monitoring') ? html`<a href=${to('nodes', r.node)}>Node ${r.node}</a>` : `Node ${r.node}`);
+    : nodeLink(page, r.node, `Node ${r.node}`));
   const title = `If ${alive(o).length < o.nodes.length ? 'another' : 'a'} node ${o.zones ? 'or zone ' : ''}fails`;
   return section(title, [table(page, { caption: title, rows, key: r => r.query, columns: [
     { name: o.zones ? 'Node or zone' : 'Node', short: true, cell: name },
@@ -134,7 +134,7 @@ function figures(o) {
       o.refused_10m ? html`<a href="#/events">${count(o.refused_10m)} rejected in the last 10 min</a>` : nothing]);
 }
 
-const lookLink = l => (l.kind === 'node' ? to('nodes', l.name) : l.kind === 'group' ? toGroup(l) : toObject(l));
+const lookLink = l => (l.kind === 'group' ? toGroup(l) : toObject(l));
 
 function looks(o, page) {
   const backlog = l => l.waiting ?? 0;
@@ -144,7 +144,8 @@ function looks(o, page) {
   if (!rows.length && o.missing?.includes('look')) return section('Needs attention', html`<p class="quiet">The request for consumer lag timed out.</p>`);
   if (!rows.length) return section('Needs attention', html`<p class="quiet">No growing queues or lagging consumer groups.</p>`);
   return section('Needs attention', table(page, { caption: 'Needs attention', rows, key: l => [l.kind, l.protocol, l.vhost, l.name, l.down].join('\n'), columns: [
-    { name: 'Name', cell: l => html`<a href=${lookLink(l)}>${l.kind === 'node' ? `Node ${l.name}` : l.name}</a> <small>${l.kind}${
+    { name: 'Name', cell: l => html`${l.kind === 'node' ? nodeLink(page, l.name, `Node ${l.name}`) : html`<a href=${lookLink(l)}>${l.name}</a>`}
+      <small>${l.kind}${
       l.vhost && l.vhost !== '/' ? `, ${l.vhost}` : ''}</small>` },
     { name: 'Reason', grow: true, cell: l => (l.down ? html`${state('bad', 'Outage:')} ${l.why}` : l.why) },
     { name: 'Backlog', number: true, cell: l => count(l.waiting) },

@@ -73,7 +73,7 @@ export function permissions(page, rows, owner) {
       @click=${() => edit(rows, { user: p.user, vhost: p.vhost })}>Edit</button>
     <button type="button" class="quiet" aria-label=${`Remove permissions: ${p[other]}`} @click=${() => remove(p)}>Remove</button></div>`;
   return section('Permissions', table(page, {
-    caption: 'Permissions', class: 'wrapping', rows, key: p => p[other],
+    caption: 'Permissions', rows, key: p => p[other],
     empty: owner.user ? 'This user does not have access to any virtual host.' : 'No users have access to this virtual host.',
     columns: [
       { name: owner.user ? 'Virtual host' : 'User', cell: nameCell },

@@ -9,14 +9,15 @@ import { bytes, moment, sentence, several } from '../text.js';
 import { clientTabs } from './clients.js';
 import { firstLine, messageView } from './message.js';
 import { hostNames } from './names.js';
+import { outageNotice, unlessOutage } from './unavailable.js';
 
 export const title = 'Retained MQTT messages';
 
-export async function load(get, { query: q }) {
+export async function load(get, { query: q }, page) {
   const hosts = await hostNames();
   const vhost = q.vhost ?? (hosts.includes('/') ? '/' : hosts[0]);
   // The filter and the virtual host must stay editable if they are invalid or not permitted.
-  const list = await get('trine/v1/mqtt/retained' + query({ vhost, filter: q.filter })).catch(problem => {
+  const list = await unlessOutage(get('trine/v1/mqtt/retained' + query({ vhost, filter: q.filter })), page).catch(problem => {
     if (![400, 403].includes(problem.status)) throw problem;
     return { problem };
   });
@@ -37,7 +38,7 @@ const actions = (page, m) => html`<div class="buttons">
   <button type="button" aria-label=${`Delete message of ${m.topic}`} @click=${() => deleteMessage(m)}>Delete</button></div>`;
 
 const messageTable = (page, rows) => table(page, {
-  caption: 'Retained messages, the oldest first', class: 'wrapping', rows, key: m => m.topic,
+  caption: 'Retained messages, the oldest first', rows, key: m => m.topic,
   empty: nothingYet(page, 'filter', html`<p>No retained messages.</p>`),
   columns: [
     { name: 'Topic', cell: m => m.topic },
@@ -49,9 +50,12 @@ const messageTable = (page, rows) => table(page, {
   ],
 });
 
-export const view = ({ hosts, vhost, items, more, problem }, page) => html`
+export const view = (data, page) => html`
   <div class="head"><h1 tabindex="-1">${title}</h1></div>
   ${clientTabs(page)}
+  ${data.outage ? outageNotice('Retained messages', data.outage) : listView(data, page)}`;
+
+const listView = ({ hosts, vhost, items, more, problem }, page) => html`
   <div class="tools">${filter(page, 'filter', 'Topic filter, such as sensors/#')}
     ${hosts.length > 1 ? html`<label>Virtual host <select @change=${e => page.ask({ vhost: e.target.value })}>${
       hosts.map(name => html`<option value=${name} .selected=${name === vhost}>${name}</option>`)}</select></label>` : nothing}</div>

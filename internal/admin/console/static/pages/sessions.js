@@ -1,15 +1,19 @@
 // MQTT sessions.
 import { html, nothing } from '../lit/lit-html.js';
 import { ask } from '../dialog.js';
-import { filter, nothingYet, pairs, state } from '../parts.js';
-import { ask as query, to } from '../route.js';
+import { filter, nothingYet, pairs, section, state } from '../parts.js';
+import { ask as query, to, toClient } from '../route.js';
 import { table } from '../table.js';
 import { ago, count, exactly, moment, none } from '../text.js';
 import { clientTabs } from './clients.js';
+import { outageNotice, unlessOutage } from './unavailable.js';
 
 export const title = 'MQTT sessions';
 
-export const load = (get, route) => get('trine/v1/mqtt/sessions' + query(route.query));
+export async function load(get, route, page) {
+  const list = await unlessOutage(get('trine/v1/mqtt/sessions' + query(route.query)), page);
+  return list.outage ? { ...list, clients: await get('trine/v1/clients' + query({ protocol: 'mqtt', page: route.query.page })) } : list;
+}
 
 /** @typedef {Record<string, any>} Session an item of GET /mqtt/sessions */
 
@@ -45,17 +49,31 @@ const stateSelect = page => html`<label>State <select @change=${e => page.ask({ 
 export const view = (list, page) => html`
   <div class="head"><h1 tabindex="-1">${title}</h1></div>
   ${clientTabs(page)}
+  ${list.outage ? outageView(list, page) : listView(list, page)}`;
+
+const outageView = ({ outage, clients }, page) => html`${outageNotice(title, outage)}
+  ${section('MQTT clients of the reachable nodes', table(page, {
+    caption: 'Connected MQTT clients', rows: clients.items, list: clients, key: c => `${c.node}/${c.id}`,
+    empty: 'No MQTT clients are connected to them.',
+    columns: [
+      { name: 'Client ID', grow: true, cell: c => html`<a href=${toClient(c)}>${c.name || c.address}</a>` },
+      { name: 'User', cell: c => c.user },
+      { name: 'Node', number: true, cell: c => c.node },
+    ],
+  }))}`;
+
+const listView = (list, page) => html`
   <div class="tools">${filter(page, 'name', 'Client ID or user')}${stateSelect(page)}</div>
   ${table(page, {
-    caption: title, class: 'wrapping', rows: list.items, list, key: s => `${s.vhost}\n${s.client_id}`,
+    caption: title, rows: list.items, list, key: s => `${s.vhost}\n${s.client_id}`,
     empty: nothingYet(page, 'name', html`<p>No ${page.route.query.state ?? ''} MQTT sessions.</p>`),
     columns: [
       { name: 'Client ID', grow: true, cell: idCell },
       { name: 'State', cell: stateCell },
       { name: 'User', wide: true, cell: s => s.user },
       { name: 'Node', number: true, wide: true, cell: s => (s.node ? html`<a href=${to('nodes', s.node)}>${s.node}</a>` : none) },
-      { name: 'Ready', number: true, cell: s => count(s.ready) },
-      { name: 'Unacked', number: true, cell: s => count(s.unacked) },
+      { name: 'Ready', number: true, wide: true, cell: s => count(s.ready) },
+      { name: 'Unacked', number: true, wide: true, cell: s => count(s.unacked) },
       { name: 'Subscriptions', number: true, wide: true, cell: s => count(s.subscriptions.length) },
       { name: 'Expires', wide: true, cell: expiry },
       { name: '', number: true, cell: s => actions(page, s) },
@@ -64,7 +82,7 @@ export const view = (list, page) => html`
 
 /** @param {Session} s */
 function showDetails(s) {
-  const subscriptions = html`<div class="scroll"><table class="wrapping"><caption>Subscriptions</caption>
+  const subscriptions = html`<div class="scroll"><table><caption>Subscriptions</caption>
     <thead><tr><th scope="col">Topic filter</th><th scope="col" class="number">QoS</th></tr></thead>
     <tbody>${s.subscriptions.map(sub => html`<tr><td>${sub.filter}</td><td class="number">${sub.qos}</td></tr>`)}</tbody></table></div>`;
   return ask({

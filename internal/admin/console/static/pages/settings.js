@@ -31,7 +31,7 @@ export function settingsTable(page, { caption, settings, path, empty }) {
   const edit = s => html`<button type="button" aria-label=${`Edit ${s.name}`}
     @click=${() => editSetting(String(path), s)}>Edit</button>`;
   return table(page, {
-    caption, empty, class: 'wrapping', key: s => s.name,
+    caption, empty, key: s => s.name,
     rows: settings.toSorted((a, b) => rank(a) - rank(b)),
     columns: [
       { name: 'Setting', cell: s => html`<code>${breakable(s.name)}</code>` },

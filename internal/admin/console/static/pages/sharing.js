@@ -32,7 +32,7 @@ export const view = ({ shares, editable }, page) => html`
   </div></div>
   ${objectTabs(page)}
   ${table(page, {
-    caption: title, class: 'wrapping', rows: shares, key: s => s.with,
+    caption: title, rows: shares, key: s => s.with,
     empty: html`<p>Nothing is shared. Share a topic or a stream to let clients of other protocols use the same messages.</p>`,
     columns: [
       { name: 'Topic or stream', cell: s => ownerLink(parseName(s.name)) },

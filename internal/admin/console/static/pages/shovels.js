@@ -61,7 +61,7 @@ export const view = (shovels, page) => html`
   ${adminTabs(page)}
   <div class="tools">${filter(page, 'name', 'Name')}</div>
   ${table(page, {
-    caption: 'Shovels', class: 'wrapping', key: path,
+    caption: 'Shovels', key: path,
     rows: shovels.filter(s => s.name.includes(page.route.query.name ?? '')),
     empty: nothingYet(page, 'name', html`<p>No shovels yet. A shovel moves messages from a queue or exchange to
       another one, in this cluster or on another broker.</p>`),

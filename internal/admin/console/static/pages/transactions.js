@@ -8,12 +8,13 @@ import { ask as query, toGroup } from '../route.js';
 import { table } from '../table.js';
 import { count, lasting, none } from '../text.js';
 import { groupTabs } from './groups.js';
+import { outageNotice, unlessOutage } from './unavailable.js';
 
 /** @import { MonitorTransaction } from 'trine-api' */
 
 export const title = 'Transactions';
 
-export const load = (get, route) => get('trine/v1/transactions' + query(route.query));
+export const load = (get, route, page) => unlessOutage(get('trine/v1/transactions' + query(route.query)), page);
 
 const tone = t => (t.state === 'hanging' && 'bad') || (t.blocks.length && 'warn') || 'idle';
 
@@ -35,11 +36,14 @@ function actions(page, t) {
 export const view = (list, page) => html`
   <div class="head"><h1 tabindex="-1">${title}</h1></div>
   ${groupTabs(page)}
+  ${list.outage ? outageNotice('Transactions', list.outage) : listView(list, page)}`;
+
+const listView = (list, page) => html`
   ${list.incomplete ? notice('warn', html`<p>Some transactions may be missing: a node or coordinator did not respond,
     or a broker has too many to list.</p>`) : nothing}
   <div class="tools">${filter(page, 'name', 'Transaction ID')}</div>
   ${table(page, {
-    caption: 'Open transactions, the oldest first', class: 'wrapping', rows: list.items, list,
+    caption: 'Open transactions, the oldest first', rows: list.items, list,
     key: t => [t.protocol, t.id, t.node, t.started].join('\n'),
     empty: nothingYet(page, 'name', html`<p>No open transactions.</p>`),
     columns: [
@@ -62,7 +66,7 @@ function showDetails(t) {
   return ask({
     title: `Transaction ${t.id}`,
     text: html`${pairs(properties)}
-      <div class="scroll"><table class="wrapping"><caption>Partitions</caption>
+      <div class="scroll"><table><caption>Partitions</caption>
         <thead><tr><th scope="col">Topic</th><th scope="col" class="number">Partition</th>
           <th scope="col" class="number">First offset</th></tr></thead>
         <tbody>${t.partitions.map(row)}</tbody></table></div>`,

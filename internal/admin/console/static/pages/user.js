@@ -9,7 +9,7 @@ import { table } from '../table.js';
 import { moment } from '../text.js';
 import { userRules } from './acls.js';
 import { blockedPath, blockUser, unblockUser } from './blockedusers.js';
-import { limits } from './limits.js';
+import { limits, load as loadLimits } from './limits.js';
 import { permissions } from './permissions.js';
 import { roles } from './users.js';
 
@@ -17,11 +17,12 @@ import { roles } from './users.js';
 
 export const title = route => `User ${route.args[0]}`;
 
-export async function load(get, { args: [name] }) {
+export async function load(get, route, page) {
+  const [name] = route.args;
   const path = `users/${part(name)}`;
-  const [user, may, topics, rules, blocks] = await Promise.all([get(path), get(path + '/permissions'), get(path + '/topic-permissions'),
-    get('trine/v1/acls/effective' + query({ user: 'User:' + name })), get(blockedPath + query({ user: name }))]);
-  return { user, may, topics, rules: rules.items, block: blocks.items[0] };
+  const [user, may, topics, rules, blocks, limited] = await Promise.all([get(path), get(path + '/permissions'), get(path + '/topic-permissions'),
+    get('trine/v1/acls/effective' + query({ user: 'User:' + name })), get(blockedPath + query({ user: name })), loadLimits(get, route, page)]);
+  return { user, may, topics, rules: rules.items, block: blocks.items[0], limited };
 }
 
 const alter = (user, body) => ({ method: 'PUT', path: `users/${part(user.name)}?mode=alter`, body });
@@ -56,7 +57,7 @@ const deleteUser = user => ask({
 const blockNotice = block => notice('bad', `This user cannot log in. It has been blocked since ${moment(block.since)}.`,
   html`<button type="button" @click=${() => unblockUser(block.name)}>Unblock</button>`);
 
-export function view({ user: u, may, topics, rules, block }, page) {
+export function view({ user: u, may, topics, rules, block, limited }, page) {
   const more = [!block && ['Block user…', () => blockUser(u.name), true], ['Delete user…', () => deleteUser(u), true]];
   return html`
     ${crumbs(['Users', '#/users'])}
@@ -66,9 +67,9 @@ export function view({ user: u, may, topics, rules, block }, page) {
       ${u.name === page.me.name ? nothing : menu('More', more)}</div></div>
     ${block ? blockNotice(block) : nothing}
     ${permissions(page, may, { user: u.name })}
-    ${topics.length ? section('Topic permissions', table(page, { caption: 'Topic permissions', class: 'wrapping', rows: topics, key: t => t.vhost + '\n' + t.exchange, columns: [
+    ${topics.length ? section('Topic permissions', table(page, { caption: 'Topic permissions', rows: topics, key: t => t.vhost + '\n' + t.exchange, columns: [
       { name: 'Virtual host', cell: t => t.vhost }, { name: 'Exchange', cell: t => t.exchange },
       { name: 'Publish', cell: t => html`<code>${t.write}</code>` }, { name: 'Bind', cell: t => html`<code>${t.read}</code>` }] })) : nothing}
     ${userRules(page, u.name, rules)}
-    ${limits(page, 'user', [{ user: u.name, value: u.limits ?? {} }], u.name)}`;
+    ${limits(page, 'user', limited, u.name)}`;
 }

@@ -7,7 +7,7 @@ import { crumbs, facts, label, menu } from '../parts.js';
 import { queueProtocol } from '../protocols.js';
 import { rabbit, to } from '../route.js';
 import { count, rate } from '../text.js';
-import { limits } from './limits.js';
+import { limits, load as loadLimits } from './limits.js';
 import { permissions } from './permissions.js';
 import { queueTypes } from './vhosts.js';
 
@@ -18,7 +18,7 @@ export async function load(get, { args: [name] }, page) {
   const all = page.may('administrator');
   const own = async () => (await get('vhosts' + rabbit({ name }))).items.find(h => h.name === name);
   const [host, may, limited, queues] = await Promise.all([all ? get(path) : own(), all ? get(path + '/permissions') : undefined,
-    maybe(get(`vhost-limits/${part(name)}`)), maybe(get(`queues/${part(name)}?page=1&page_size=1&columns=name`))]);
+    loadLimits(get, undefined, page), maybe(get(`queues/${part(name)}?page=1&page_size=1&columns=name`))]);
   if (!host) throw new Refusal(404, 'Virtual host not found.');
   return { host, may, limited, queues: queues?.total_count, path };
 }
@@ -53,5 +53,5 @@ export function view({ host: h, may, limited, queues, path }, page) {
       ['Messages', count(h.messages)], ['In', rate(h.message_stats?.publish_details?.rate ?? 0)],
       ['Out', rate(h.message_stats?.deliver_get_details?.rate ?? 0)])}
     ${may ? permissions(page, may, { vhost: h.name }) : nothing}
-    ${limited ? limits(page, 'vhost', limited, h.name) : nothing}`;
+    ${limits(page, 'vhost', limited, h.name)}`;
 }
