@@ -146,7 +146,7 @@ async function screenshot(page, name) {
 
 /** Takes the console's files from a directory instead of the program, to write pages without building it. */
 function unbuilt(route) {
-  const name = new URL(route.request().url()).pathname.replace(/^\/static\/\w+\//, '');
+  const name = new URL(route.request().url()).pathname.replace(/^.*?\/static\/\w+\//, '');
   const contentType = { js: 'text/javascript', css: 'text/css', svg: 'image/svg+xml' }[name.split('.').at(-1)];
   return route.fulfill({ path: `${process.env.CONSOLE_FILES}/${name}`, contentType });
 }
