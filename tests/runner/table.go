@@ -212,7 +212,7 @@ var everyRelease = []part{
 		},
 	}}},
 
-	{name: "slow", tier: release, minutes: 11, reads: `Makefile README.md deploy docs release`, steps: []step{moreTools,
+	{name: "slow", tier: release, minutes: 15, reads: `Makefile README.md deploy docs release`, steps: []step{moreTools,
 		{parallel: 3, owns: []string{
 			// TestPeopleUseTheConsole and TestPagesWorkForATeam visit the main pages in CI.
 			`./tests/operation/console TestAMQP10AndStreamConnectionsAreShown TestBackupsAreDownloadedAndRestored

@@ -1,5 +1,6 @@
 // Forms that could destroy or grant more than their user means. forms_test.go fills the queue forms.backlog.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { api, checkPage, checkView, go, home, login, open, planned, run, until } from './browser.mjs';
 import { fullAccess, group, offset, publish, queue, ready, topic, user } from './fixtures.mjs';
 
@@ -308,9 +309,13 @@ await run(page, {
   async 'the limits of sizes, topics and rates are added, edited and removed'() {
     const stored = async () => [...(await api('GET', 'trine/v1/limits')).items.filter(l => l.limit === 'max-bytes').map(l => [l.name, l.max]),
       ...(await api('GET', 'trine/v1/kafka/quotas')).items.map(q => [q.entity.user, q.limits.producer_byte_rate])];
-    const added = [['topic', 'forms.big*', 'max-bytes'], ['virtual host', 'forms.team', 'max-bytes'], ['user', 'forms.app', 'kafka-produce-rate']];
-    for (const [kind, owner, name] of added) {
+    const added = [['topic', 'forms.big*', 'max-bytes', 'topic'], ['virtual host', 'forms.team', 'max-bytes', 'vhost'],
+      ['user', 'forms.app', 'kafka-produce-rate', 'for-user']];
+    const help = execFileSync(process.env.CONSOLE_TRINE, ['limit', '--help'], { encoding: 'utf8' });
+    for (const [kind, owner, name, flag] of added) {
       await openDialog('#/limits', `Add ${kind} limit`);
+      const offered = await field('name').evaluate(select => [...select.options].map(option => option.value));
+      assert.deepEqual(offered.sort(), new RegExp(`^  --${flag} +(.*)`, 'm').exec(help)[1].split(', ').sort());
       await fill({ owner, name, value: '3', unit: 'GB' });
       await submit('Save');
     }

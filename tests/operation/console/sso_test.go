@@ -21,8 +21,9 @@ import (
 func balancer(t *testing.T, c *nodes.Cluster) string {
 	var requests atomic.Int64
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		for range c.Hosts {
-			address := c.Hosts[int(requests.Add(1))%len(c.Hosts)] + ":15672"
+		next := int(requests.Add(1))
+		for i := range c.Hosts {
+			address := c.Hosts[(next+i)%len(c.Hosts)] + ":15672"
 			if conn, err := net.Dial("tcp", address); err == nil {
 				conn.Close()
 				r.SetURL(&url.URL{Scheme: "http", Host: address})

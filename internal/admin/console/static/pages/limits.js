@@ -16,22 +16,24 @@ export const title = 'Limits';
 
 /** @type {Record<string, string>} */
 const labels = { 'max-connections': 'Connections', 'max-channels': 'Channels', 'max-queues': 'Queues', 'max-partitions': 'Partitions',
-  'max-bytes': 'Stored size', 'kafka-produce-rate': 'Kafka produce rate per node', 'kafka-consume-rate': 'Kafka consume rate per node' };
+  'max-bytes': 'Stored size', 'max-publish-rate': 'Publish rate per node',
+  'kafka-produce-rate': 'Kafka produce rate per node', 'kafka-consume-rate': 'Kafka consume rate per node' };
 
 /** @type {Record<string, string>} The limits that are Kafka's quotas. */
 const quotas = { 'kafka-produce-rate': 'producer_byte_rate', 'kafka-consume-rate': 'consumer_byte_rate' };
 
 const kinds = {
   user: { label: 'User', limits: ['max-connections', 'max-channels', ...Object.keys(quotas)], owner: { suggest: v => userNames(v.owner) } },
-  vhost: { label: 'Virtual host', limits: ['max-connections', 'max-queues', 'max-bytes'], owner: { suggest: v => vhostNames(v.owner) } },
-  topics: { label: 'Topic', limits: ['max-partitions', 'max-bytes'],
+  vhost: { label: 'Virtual host', limits: ['max-connections', 'max-queues', 'max-bytes', 'max-publish-rate'], owner: { suggest: v => vhostNames(v.owner) } },
+  topics: { label: 'Topic', limits: ['max-partitions', 'max-bytes', 'max-publish-rate'],
     owner: { label: 'Topics', help: 'A prefix followed by *, such as shop-*. The matching Kafka and RocketMQ topics are limited together.' } },
 };
 
 /** @type {[number, string][]} */
 const units = [[1, 'bytes'], [1024, 'KiB'], [1e6, 'MB'], [1024 ** 2, 'MiB'], [1e9, 'GB'], [1024 ** 3, 'GiB'], [1e12, 'TB'], [1024 ** 4, 'TiB']];
 
-const isSize = (name = '') => name === 'max-bytes' || name in quotas;
+const isRate = (name = '') => name.endsWith('-rate');
+const isSize = (name = '') => name === 'max-bytes' || isRate(name);
 
 /**
  * Returns the limits that the user may see. Only an administrator gets their use, and those of topics and of Kafka's rates.
@@ -89,7 +91,7 @@ function edit(limit, all) {
       !limit.name && { name: 'name', label: 'Limit', options: choices.map(name => [name, labels[name]]) },
       { name: 'value', label: 'Maximum', type: 'number', min: 0, required: true, value: limit.name && old / unit },
       { name: 'unit', label: 'Unit', options: units, value: unit, when: values => isSize(limit.name ?? values.name),
-        help: values => ((limit.name ?? values.name) in quotas ? 'The rate is per second.' : 'Only one replica of each message counts.') },
+        help: values => (isRate(limit.name ?? values.name) ? 'The rate is per second.' : 'Only one replica of each message counts.') },
     ],
     requests(values) {
       const wanted = { ...limit, ...values };
@@ -113,7 +115,7 @@ const remove = limit => ask({
  * @param {Limit} limit
  * @param {number} n
  */
-const amount = ({ name }, n) => (isSize(name) ? bytes(n) + (name in quotas ? '/s' : '') : count(n));
+const amount = ({ name }, n) => (isSize(name) ? bytes(n) + (isRate(name) ? '/s' : '') : count(n));
 
 /** @param {Limit} limit */
 function usedCell(limit) {
