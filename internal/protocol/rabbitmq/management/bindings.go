@@ -49,12 +49,19 @@ func propertiesKey(key string, args wire.Table) string {
 	return quoted + "~" + base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint64(nil, h.Sum64()))
 }
 
-// implicit are the bindings that every queue has to the default exchange.
-func (s bindingAPI) implicit(host string) []topology.BindingInfo {
-	var all []topology.BindingInfo
-	for _, q := range s.f.View().Queues(host) {
-		all = append(all, topology.BindingInfo{VHost: q.VHost, Destination: q.Name, Key: q.Name,
-			ToQueue: true, Arguments: object{}})
+// implicit returns the bindings to the default exchange that a path may select. Every queue has one.
+func (s bindingAPI) implicit(c *call) (all []topology.BindingInfo) {
+	add := func(vhost, queue string) {
+		all = append(all, topology.BindingInfo{VHost: vhost, Destination: queue, Key: queue, ToQueue: true, Arguments: object{}})
+	}
+	if c.path[0] == "queues" {
+		if q := s.f.View().Queue(c.arg(1), c.arg(2)); q != nil && !q.Reply {
+			add(q.VHost, q.Name)
+		}
+		return all
+	}
+	for _, q := range s.f.View().Queues(c.arg(1)) {
+		add(q.VHost, q.Name)
 	}
 	return all
 }
@@ -62,7 +69,7 @@ func (s bindingAPI) implicit(host string) []topology.BindingInfo {
 // bound returns the bindings that a path selects. As in RabbitMQ, a missing queue or exchange has none, but that is
 // certain only with current metadata.
 func (s bindingAPI) bound(c *call) ([]topology.BindingInfo, error) {
-	all := append(s.implicit(c.arg(1)), slices.DeleteFunc(s.f.View().Bindings(c.arg(1)), toMQTTRelay)...)
+	all := append(s.implicit(c), slices.DeleteFunc(s.f.View().Bindings(c.arg(1)), toMQTTRelay)...)
 	keep := func(topology.BindingInfo) bool { return true }
 	a, z := exchangeName(c.arg(3)), c.arg(5)
 	switch last := c.path[len(c.path)-1]; {

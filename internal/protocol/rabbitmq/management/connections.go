@@ -127,10 +127,14 @@ func (s connectionAPI) ownChannels(samples bool) []object {
 	return all
 }
 
-func (s connectionAPI) ownConsumers() []object {
+// ownConsumers returns this node's consumers of the queues with a name, or of all if that is empty.
+func (s connectionAPI) ownConsumers(queue string) []object {
 	all := []object{}
 	node := topology.NodeName(s.f.Core().Self().Node)
 	for _, i := range s.f.Consumers() {
+		if queue != "" && i.Queue != queue {
+			continue
+		}
 		ch := i.Channel
 		details := object{"name": ch.Name(), "number": ch.Number, "node": node, "user": ch.Connection.User,
 			"connection_name": ch.Connection.Name, "peer_host": ch.Connection.PeerHost, "peer_port": ch.Connection.PeerPort}
@@ -304,18 +308,18 @@ func (s connectionAPI) channel(c *call) (any, error) {
 		return nil, c.notFound()
 	}
 	o := all[0]
-	o["consumer_details"] = slices.DeleteFunc(s.allConsumers(c),
+	o["consumer_details"] = slices.DeleteFunc(s.allConsumers(c, ""),
 		func(cs object) bool { return dotted(cs, "channel_details.name") != c.arg(1) })
 	o["deliveries"], o["publishes"] = []object{}, []object{}
 	return o, nil
 }
 
 // allConsumers gives the consumers of all nodes that the user may see; of queues with
-// a single active consumer it says who that is.
-func (s connectionAPI) allConsumers(c *call) []object {
+// a single active consumer it says who that is. If queue is not empty, it may omit the consumers of other queues.
+func (s connectionAPI) allConsumers(c *call, queue string) []object {
 	all := []object{}
 	active := map[core.StreamID][]core.ConsumerInfo{}
-	for _, p := range s.gather(c, "consumers") {
+	for _, p := range s.gather(c, onlyQueue+url.QueryEscape(queue), "consumers") {
 		for _, o := range p.Consumers {
 			host, _ := dotted(o, "queue.vhost").(string)
 			if !s.sees(c, host) {
@@ -356,7 +360,7 @@ func (s connectionAPI) consumers(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := s.allConsumers(c)
+	all := s.allConsumers(c, "")
 	if host := c.arg(1); host != "" {
 		all = slices.DeleteFunc(all, func(o object) bool { return dotted(o, "queue.vhost") != host })
 	}

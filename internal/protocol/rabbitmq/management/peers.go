@@ -38,6 +38,9 @@ const (
 // wantSessions, followed by a connection's name, asks for the sessions of that connection.
 const wantSessions = "sessions:"
 
+// onlyQueue, followed by an escaped name, restricts the consumers that are asked for after it. A node may ignore it.
+const onlyQueue = "only-queue:"
+
 // wantReplica, followed by a stream ID, asks for the state of the node's replica.
 const wantReplica = "replica:"
 
@@ -149,6 +152,7 @@ func (s *Server) peer(w http.ResponseWriter, r *http.Request) bool {
 func (s *Server) part(want []string, samples bool) part {
 	p := part{Node: s.f.Core().Self().Node}
 	s.f.CollectCounters(nil)
+	queue := ""
 	for _, w := range want {
 		switch w {
 		case "info":
@@ -160,7 +164,7 @@ func (s *Server) part(want []string, samples bool) part {
 		case "channels":
 			p.Channels = connectionAPI{s}.ownChannels(samples)
 		case "consumers":
-			p.Consumers = connectionAPI{s}.ownConsumers()
+			p.Consumers = connectionAPI{s}.ownConsumers(queue)
 		case "queues":
 			p.Queues = s.sampler.stats(s.f.View().EachQueue, samples)
 		case "exchanges":
@@ -177,6 +181,9 @@ func (s *Server) part(want []string, samples bool) part {
 		case "logins":
 			p.Logins = loginAPI{s}.ownLogins()
 		default:
+			if name, ok := strings.CutPrefix(w, onlyQueue); ok {
+				queue, _ = url.QueryUnescape(name) // an invalid name restricts nothing
+			}
 			if id, ok := strings.CutPrefix(w, wantReplica); ok {
 				p.Replica = replicaAPI{s}.ownReplica(id)
 			}

@@ -302,7 +302,7 @@ func (s queueAPI) queue(c *call) (any, error) {
 
 // detail adds who consumes from a queue.
 func (s queueAPI) detail(c *call, o object) {
-	o["consumer_details"] = slices.DeleteFunc(connectionAPI(s).allConsumers(c), func(cs object) bool {
+	o["consumer_details"] = slices.DeleteFunc(connectionAPI(s).allConsumers(c, c.arg(2)), func(cs object) bool {
 		return dotted(cs, "queue.name") != o["name"] || dotted(cs, "queue.vhost") != o["vhost"]
 	})
 	o["incoming"], o["deliveries"] = []object{}, []object{}
