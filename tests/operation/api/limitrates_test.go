@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -67,6 +68,21 @@ var rateSenders = map[string]func(t *testing.T, c cluster, tenant string) sender
 			return session.PublishAndWait(t.Context(), mqttclient.Message{Topic: "orders", Payload: []byte(messageBody), QoS: 1})
 		}
 	},
+	"http": func(t *testing.T, c cluster, tenant string) sender {
+		url := "http://guest:guest@" + c.Address(2, "http") + "/api/exchanges/" + tenant + "/amq.default/publish"
+		body := `{"properties":{},"routing_key":"orders","payload_encoding":"string","payload":"` + messageBody + `"}`
+		return func() error {
+			response, err := http.Post(url, "application/json", strings.NewReader(body))
+			if err != nil {
+				return err
+			}
+			defer response.Body.Close()
+			if response.StatusCode != http.StatusOK {
+				return errors.New(response.Status)
+			}
+			return nil
+		}
+	},
 	"kafka": func(t *testing.T, c cluster, tenant string) sender {
 		c.run(t, "trine topic create "+tenant+" --partitions 1")
 		producer := c.kafka(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
@@ -116,6 +132,33 @@ func testPublishRate(t *testing.T, c cluster, protocol string) {
 	// One second's worth can be sent at once, and a connection pauses only after its message.
 	if took, least := time.Since(start), 2500*time.Millisecond; took < least {
 		t.Errorf("sending the messages of 4 seconds took %v, want at least %v", took, least)
+	}
+}
+
+// testRateOfCommands checks that trine produce is slowed instead of failing, and that a move does not use up the rate.
+func testRateOfCommands(t *testing.T, c cluster) {
+	c.run(t, `trine vhost create tools; trine queue create from --vhost tools; trine queue create to --vhost tools
+		trine topic create tools --protocol rocketmq --queues 1
+		trine limit set --vhost tools max-publish-rate=500kB; trine limit set --topic 'tools*' max-publish-rate=500kB`)
+	defer c.run(t, "trine vhost delete tools --yes; trine limit delete --topic 'tools*' max-publish-rate")
+	file := t.TempDir() + "/lines"
+	check(t, os.WriteFile(file, []byte(strings.Repeat(messageBody+"\n", 40)), 0o600))
+	time.Sleep(3 * time.Second) // until every node has the limits
+	for _, target := range []string{"tools --protocol rocketmq", "from --vhost tools"} {
+		start := time.Now()
+		c.run(t, "trine produce "+target+" < "+file+" && echo last | trine produce "+target)
+		if took, least := time.Since(start), 2500*time.Millisecond; took < least {
+			t.Errorf("producing the messages of 4 seconds to %s took %v, want at least %v", target, took, least)
+		}
+	}
+
+	c.run(t, "trine limit set --vhost tools max-publish-rate=10kB")
+	time.Sleep(3 * time.Second)
+	c.run(t, "trine queue move from to --vhost tools")
+	start := time.Now()
+	c.run(t, "echo next | trine produce from --vhost tools")
+	if took := time.Since(start); took > 9*time.Second {
+		t.Errorf("producing a small message after a move took %v, want no pause", took)
 	}
 }
 

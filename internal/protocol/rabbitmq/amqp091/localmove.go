@@ -45,6 +45,7 @@ func (d *LocalConn) inBatches(ctx context.Context, from, to string, most int, un
 	d.wire.Lock()
 	c := d.c.(*conn)
 	c.envelopes, c.moving = true, true
+	c.Flow.ExemptFromRate() // a move does not pause, so counting it would only stall the tenant's publishers
 	account := c.f.Budget().Account()
 	d.wire.Unlock()
 	var sizer bulk.Sizer

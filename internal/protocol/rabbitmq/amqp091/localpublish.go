@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/protocol/rabbitmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/service/bulk"
+	"trine/internal/util/ctxtime"
 )
 
 // Origin is the exchange and routing key that consumers see instead of those by which a message is routed. It has no
@@ -187,6 +189,17 @@ func (d *LocalConn) PublishAll(ctx context.Context, exchange string, messages []
 		}
 	}
 	return ok
+}
+
+// AwaitRate waits until the pause is over that the published messages have caused by exceeding the rate of the virtual
+// host, or until ctx ends. Call it before responding to the publisher, because there is no socket to stop reading.
+func (d *LocalConn) AwaitRate(ctx context.Context) {
+	d.wire.Lock()
+	pause := d.c.(*conn).Flow.PausedUntil() - d.wire.Now().Mono
+	d.wire.Unlock()
+	if pause > 0 {
+		_ = ctxtime.Sleep(ctx, time.Duration(pause)) // the messages already have their outcomes
+	}
 }
 
 // plainRefusal is an AMQP error whose text lacks the name of its reply code.

@@ -43,6 +43,7 @@ func (Bulk) Reschedule(stream *core.Stream, r *core.Record, now core.Stamp, a *b
 func (b Bulk) Produce(ctx context.Context, by bulk.Caller, t *bulk.Target, messages []bulk.Message, results *bulk.Results) {
 	conn := b.open(by, t)
 	defer conn.Close()
+	defer conn.AwaitRate(ctx)
 	exchange := ""
 	if t.Kind == bulk.Exchange {
 		exchange = t.Name

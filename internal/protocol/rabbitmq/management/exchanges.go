@@ -142,6 +142,7 @@ func (s exchangeAPI) publish(c *call) (any, error) {
 	ctx, cancel := context.WithTimeout(c.Context(), operations.Timeout)
 	defer cancel()
 	routed, err := d.Publish(ctx, exchangeName(c.arg(2)), key, props, body)
+	d.AwaitRate(ctx)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return nil, apijson.Bad("confirm_timeout Timed out waiting for a publisher confirm. The message may " +

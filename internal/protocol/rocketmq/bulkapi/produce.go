@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"time"
 
 	"trine/internal/core"
 	"trine/internal/front/interop/convert"
@@ -16,6 +17,7 @@ import (
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/internal/service/auth"
 	"trine/internal/service/bulk"
+	"trine/internal/util/ctxtime"
 )
 
 // Protocol implements bulk.Protocol.
@@ -41,6 +43,7 @@ type send struct {
 	props    []byte // of a single message
 	body     []byte
 	indexes  []int
+	busy     string // the reason, if a rate limit has refused the last attempt
 }
 
 // router assigns messages to the queues of a topic.
@@ -232,8 +235,27 @@ func (p *Protocol) open(by bulk.Caller, topic string) *session {
 	return &session{wire: w, conn: p.Gateway.Open(authenticatedWire{w, by.Principal}), topic: topic}
 }
 
-// sendAll sends requests, waits for their responses, and reports whether all succeeded.
+// busyRetryDelay is the time after which a send is repeated that has exceeded its tenant's rate.
+const busyRetryDelay = 200 * time.Millisecond
+
+// sendAll sends requests, and reports whether all succeeded. It repeats those that a rate limit refuses until ctx ends.
 func (s *session) sendAll(ctx context.Context, sends []*send, results *bulk.Results) bool {
+	for s.sendOnce(ctx, sends, results) {
+		if sends = slices.DeleteFunc(sends, func(one *send) bool { return one.busy == "" }); len(sends) == 0 {
+			return true
+		}
+		if ctxtime.Sleep(ctx, busyRetryDelay) != nil {
+			for _, one := range sends {
+				results.Fail(one.indexes[0], core.Fail("send", core.Full, "%s", one.busy))
+			}
+			break
+		}
+	}
+	return false
+}
+
+// sendOnce sends requests, waits for their responses, and reports whether each has succeeded or can be repeated.
+func (s *session) sendOnce(ctx context.Context, sends []*send, results *bulk.Results) bool {
 	var w wire.Writer
 	first, now := len(results.Outcomes), s.wire.Now().Wall
 	for i, one := range sends {
@@ -281,10 +303,15 @@ func (s *session) encode(w *wire.Writer, opaque int32, one *send, now core.Stamp
 	w.End()
 }
 
-// finish records the outcome of a request, and reports whether it succeeded.
+// finish records the outcome of a request, and reports whether it has succeeded or can be repeated.
 func (s *send) finish(response *wire.Command, results *bulk.Results) bool {
 	kind := core.Unknown // with the other codes, the messages may have been stored
+	s.busy = ""
 	switch response.Code {
+	case wire.SystemBusy:
+		results.Set(s.indexes, bulk.NotStored)
+		s.busy = string(response.Remark)
+		return true
 	case wire.Success:
 		results.Set(s.indexes, bulk.Acknowledged)
 		if s.indexes[0] == 0 {

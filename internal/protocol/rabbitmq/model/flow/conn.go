@@ -44,6 +44,7 @@ type Conn struct {
 	transactionMemory transactionMemory
 	stallCheckAt      core.Time // see watchStalls; 0 if no check is due
 	pausedUntil       core.Time // see LimitRate; 0 if the connection is not paused
+	exempt            bool      // see ExemptFromRate
 }
 
 // NewConn returns the flow control for a connection that collects its messages in b.
@@ -80,12 +81,21 @@ func (c *Conn) Publish(now core.Time, q *topology.Queue, r *core.Record, u batch
 
 // LimitRate counts bytes for a queue against the rate of its virtual host, and pauses the connection if that is exceeded.
 func (c *Conn) LimitRate(now core.Time, q *topology.Queue, bytes int) {
+	if c.exempt {
+		return
+	}
 	if pause := c.node.Limits.Charge(now, q.Stream.ID, bytes); pause > 0 {
 		c.pausedUntil = now + pause
 		c.wire.TickAt(c.pausedUntil)
 		c.updateHold()
 	}
 }
+
+// ExemptFromRate stops counting the connection's messages against the rate of its virtual host.
+func (c *Conn) ExemptFromRate() { c.exempt = true }
+
+// PausedUntil returns the end of the pause that LimitRate has set, or 0.
+func (c *Conn) PausedUntil() core.Time { return c.pausedUntil }
 
 // checkQueue blocks the connection if a queue lacks disk space or memory. It returns an error if the current message
 // cannot be stored either.
