@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"trine/internal/node"
+	"trine/internal/node/secret"
 	"trine/internal/util/atomicfile"
 )
 
@@ -92,6 +93,10 @@ func (p *plan) awaitNode() (serving bool, err error) {
 		}
 		if state == "auto-restart" || state == "failed" {
 			log, _ := p.host.run("journalctl", "--unit", nodeUnit, "--identifier", "trine", "--lines", "1", "--output", "cat")
+			if strings.Contains(log, secret.ErrOther.Error()) {
+				return false, fmt.Errorf("the node failed to start: %w; copy the same %s to all machines, "+
+					"run systemctl restart --no-block trine where it has changed, and run this command again", secret.ErrOther, secretFile)
+			}
 			return false, fmt.Errorf("the node failed to start; see journalctl -u trine\n%s", strings.TrimSpace(log))
 		}
 		if serving = state == "running"; !serving {

@@ -61,12 +61,13 @@ func run(h *host, o options, out io.Writer) error {
 		return err
 	}
 	p.print(out)
+	result := "This machine is set up."
 	switch {
 	case o.dryRun:
 		fmt.Fprintln(out, "This was a dry run, so nothing was changed.")
 		return nil
 	case p.isEmpty():
-		fmt.Fprintln(out, "This machine is already set up.")
+		result = "This machine is already set up."
 	default:
 		if err := term.Confirm(o.yes, "This changes the files and services above."); err != nil {
 			return err
@@ -74,12 +75,12 @@ func run(h *host, o options, out io.Writer) error {
 		if err := p.apply(); err != nil {
 			return err
 		}
-		fmt.Fprintln(out, "This machine is set up.")
 	}
 	serving, err := p.awaitNode()
 	if err != nil {
 		return err
 	}
+	fmt.Fprintln(out, result)
 	p.printNextSteps(out, serving)
 	return nil
 }

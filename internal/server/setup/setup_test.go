@@ -147,8 +147,17 @@ func TestInterruptedRunIsCompleted(t *testing.T) {
 func TestNodeThatExitsIsReported(t *testing.T) {
 	h := newFakeHost(t)
 	h.properties["trine SubState"] = "auto-restart"
-	if _, err := h.try(threeNodes, floating); err == nil || !strings.Contains(err.Error(), "output of journalctl") {
+	out, err := h.try(threeNodes, floating)
+	if err == nil || !strings.Contains(err.Error(), "output of journalctl") {
 		t.Errorf("got %v, want the node's log", err)
+	}
+	if strings.Contains(out, "is set up") {
+		t.Errorf("the command reports success before its error:\n%s", out)
+	}
+
+	h.journal = "node 2: cluster secret mismatch"
+	if _, err := h.try(threeNodes, floating); err == nil || !strings.Contains(err.Error(), "copy the same "+secretFile) {
+		t.Errorf("got %v, want the advice to copy the secret", err)
 	}
 }
 
