@@ -33,9 +33,8 @@ var known = map[string][]string{
 	"topic": limits.OfTopics,
 }
 
-func isSize(limit string) bool {
-	return limit == limits.MaxBytes || limit == limits.MaxPublishRate || quotaKinds[limit] != ""
-}
+func isRate(limit string) bool { return limit == limits.MaxPublishRate || quotaKinds[limit] != "" }
+func isSize(limit string) bool { return limit == limits.MaxBytes || isRate(limit) }
 
 // Command returns trine limit.
 func Command() *cobra.Command {
@@ -65,7 +64,7 @@ func changeCommand(use, short string, traits remote.Trait) *cobra.Command {
 		selected := map[string]string{"user": tenant.user, "vhost": tenant.vhost, "topic": tenant.topic}
 		maps.DeleteFunc(selected, func(_, name string) bool { return name == "" })
 		if len(selected) != 1 {
-			return errors.New("specify exactly one of --for-user, --vhost and --topic")
+			return errors.New("specify exactly one of --for-user, --vhost and --topic (--user is your own login)")
 		}
 		kind := slices.Collect(maps.Keys(selected))[0]
 		values, err := parse(kind, args, traits == 0)
@@ -97,6 +96,9 @@ func parse(kind string, args []string, withValues bool) (map[string]*int64, erro
 		case !withValues:
 			values[name] = nil
 			continue
+		}
+		if isRate(name) {
+			text = strings.TrimSuffix(text, "/s")
 		}
 		n, err := strconv.ParseInt(text, 10, 64)
 		example := "100"

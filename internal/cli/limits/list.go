@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"fmt"
 	"net/http"
 	"strconv"
 
@@ -42,6 +43,9 @@ func listCommand() *cobra.Command {
 }
 
 func format(limit string, n *int64) any {
+	if n != nil && isRate(limit) {
+		return fmt.Sprint(term.Size(n), "/s")
+	}
 	if n == nil || isSize(limit) {
 		return term.Size(n)
 	}

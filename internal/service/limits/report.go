@@ -8,6 +8,7 @@ import (
 
 	"trine/internal/service/auth"
 	"trine/internal/service/monitor"
+	"trine/internal/util/english"
 )
 
 // Limit is one limit of a tenant, with its use.
@@ -66,16 +67,42 @@ func (l *Limiter) List() []Limit {
 // warningsMax keeps the status readable if many tenants are at their limits.
 const warningsMax = 10
 
-// Warnings names the tenants that have reached a limit. It omits limits of 0, which are prohibitions.
-func (l *Limiter) Warnings() (warnings []monitor.Warning) {
+// Warnings names the tenants that have reached a limit, beginning with those whose messages are refused. It omits limits
+// of 0, which are prohibitions.
+func (l *Limiter) Warnings() []monitor.Warning {
 	if l == nil {
 		return nil
 	}
-	for _, one := range l.List() {
-		if one.Max > 0 && one.Used >= one.Max && len(warnings) < warningsMax {
-			warnings = append(warnings, monitor.Warning{Kind: "limit_reached", Text: fmt.Sprintf(
-				"%s of %s is reached (%d of %d), so more is refused or delayed; see trine limit list", one.Limit, describe(one.Kind, one.Name), one.Used, one.Max)})
+	return warningsFor(l.List())
+}
+
+func warningsFor(all []Limit) (warnings []monitor.Warning) {
+	warn := func(format string, args ...any) {
+		warnings = append(warnings, monitor.Warning{Kind: "limit_reached", Text: fmt.Sprintf(format+"; see trine limit list", args...)})
+	}
+	var bytes, others []Limit
+	for _, one := range all {
+		switch {
+		case one.Max == 0 || one.Used < one.Max:
+		case one.Limit == MaxBytes:
+			bytes = append(bytes, one)
+		default:
+			others = append(others, one)
 		}
+	}
+	reached := append(bytes, others...)
+	for _, one := range reached[:min(len(reached), warningsMax)] {
+		use := fmt.Sprintf("%d of %d", one.Used, one.Max)
+		switch one.Limit {
+		case MaxBytes:
+			use = english.Bytes(one.Used) + " of " + english.Bytes(one.Max)
+		case MaxPublishRate:
+			use = english.Bytes(one.Max) + " per second"
+		}
+		warn("%s of %s is reached (%s), so more is refused or delayed", one.Limit, describe(one.Kind, one.Name), use)
+	}
+	if len(reached) > warningsMax {
+		warn("%d limits are reached in total", len(reached))
 	}
 	return warnings
 }

@@ -3,8 +3,10 @@
 package api
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -16,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"trine/internal/drill/mqttclient"
+	mqtt "trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/tests/support/nodes"
 	"trine/tests/support/rocketmqtest"
@@ -218,4 +221,28 @@ func testPartitionsOfDefinitions(t *testing.T, c cluster) {
 	check(t, os.WriteFile(file, []byte(`kafka_topics: [{name: file-a, partitions: 3}, {name: file-b, partitions: 3}]
 rocketmq_topics: [{name: file-c, queues: 1}]`), 0o600))
 	c.awaitOutput(t, "trine definitions apply --dry-run "+file, "9 more would exceed their limit of 8")
+}
+
+// testPausedMQTTClient checks that a client whose pings wait behind its messages still learns that the node is alive.
+func testPausedMQTTClient(t *testing.T, c cluster) {
+	c.run(t, "trine vhost create sensors; trine queue create orders --vhost sensors; trine limit set --vhost sensors max-publish-rate=50kB")
+	defer c.run(t, "trine vhost delete sensors --yes")
+	check(t, c.amqpChannel(t, "sensors").QueueBind("orders", "orders", "amq.topic", false, nil))
+	conn := nodes.Must(net.Dial("tcp", c.Address(2, "mqtt")))(t)
+	defer conn.Close()
+	connect := mqtt.Connect{Version: mqtt.V311, CleanStart: true, KeepAlive: 10, ClientID: "sensor",
+		Username: mqtt.Some("sensors:guest"), Password: mqtt.Some([]byte("guest"))}
+	publish := (&mqtt.Publish{Topic: "orders", Payload: []byte(messageBody)}).Append(mqtt.V311, nil)
+	go func() {
+		for _, err := conn.Write(connect.Append(nil)); err == nil; _, err = conn.Write(publish) {
+			time.Sleep(50 * time.Millisecond)
+		}
+	}()
+	check(t, conn.SetReadDeadline(time.Now().Add(time.Minute)))
+	const connackBytes = 4
+	want := mqtt.AppendPingresp(nil)
+	got := make([]byte, connackBytes+len(want))
+	if _, err := io.ReadFull(conn, got); err != nil || !bytes.HasSuffix(got, want) {
+		t.Errorf("got %x and %v, want CONNACK and PINGRESP", got, err)
+	}
 }

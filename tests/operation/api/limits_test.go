@@ -58,7 +58,7 @@ func TestTenantsAreLimited(t *testing.T) {
 	t.Run("connections", func(t *testing.T) { testConnectionLimit(t, c) })
 	t.Run("with other tenants", func(t *testing.T) {
 		tests := map[string]func(*testing.T, cluster){"unacknowledged writes": testUnacknowledgedWrites, "delayed bytes": testDelayedBytes,
-			"partitions of definitions": testPartitionsOfDefinitions, "rate of commands": testRateOfCommands}
+			"paused MQTT client": testPausedMQTTClient, "partitions of definitions": testPartitionsOfDefinitions, "rate of commands": testRateOfCommands}
 		for protocol := range rateSenders {
 			tests["rate of "+protocol] = func(t *testing.T, c cluster) { testPublishRate(t, c, protocol) }
 		}
@@ -69,8 +69,8 @@ func TestTenantsAreLimited(t *testing.T) {
 		running.Wait()
 	})
 	t.Run("definitions", func(t *testing.T) {
-		c.run(t, "trine limit set --for-user app kafka-produce-rate=2MB")
-		c.awaitOutput(t, "trine limit list | grep rate", "app")
+		c.run(t, "trine limit set --for-user app kafka-produce-rate=2MB/s")
+		c.awaitOutput(t, "trine limit list | grep 'app.*rate'", "B/s")
 		file := t.TempDir() + "/limits.yaml"
 		c.run(t, "trine definitions export "+file+`; trine limit delete --topic 'shop-*' max-bytes max-partitions
 			trine limit delete --vhost shop max-bytes; trine limit delete --for-user app kafka-produce-rate max-connections`)

@@ -62,6 +62,7 @@ type conn struct {
 	heardAt     core.Time
 	stalledAt   core.Time // since when input waits, or 0
 	graceUntil  core.Time // see lateTickGrace
+	reassureAt  core.Time // see reassure
 
 	operation *task // or nil
 	refusal   *delayedRefusal
@@ -321,7 +322,8 @@ func (c *conn) sendAck(t wire.Type, packetID uint16, reason wire.Reason) {
 
 // Tick implements socket.Conn.
 func (c *conn) Tick(now core.Now) core.Time {
-	next := model.Earlier(c.Client.Tick(now), c.commitIfDue(now.Mono))
+	next := c.reassure(now.Mono) // before Client.Tick ends the pause
+	next = model.Earlier(next, model.Earlier(c.Client.Tick(now), c.commitIfDue(now.Mono)))
 	next = model.Earlier(next, model.Earlier(c.commitProgressIfDue(now.Mono), c.expireDelivered(now)))
 	c.process()
 	next = model.Earlier(next, c.expireAwaitedID(now.Mono))
@@ -349,6 +351,22 @@ func (c *conn) Tick(now core.Now) core.Time {
 		c.close(wire.KeepAliveTimeout, "no packet within 1.5 times the keep-alive interval")
 	}
 	return model.Earlier(next, max(deadline, now.Mono+1))
+}
+
+// reassure sends PINGRESP to a client that is paused for its publish rate. Its PINGREQ waits behind its messages, so it
+// would otherwise disconnect, and lose those with QoS 0. It returns when to call it again, or 0.
+func (c *conn) reassure(now core.Time) core.Time {
+	if c.Flow.PausedUntil() == 0 || c.stage != connected || c.keepAlive == 0 {
+		return 0
+	}
+	if now >= c.reassureAt {
+		out := c.wire.Out()
+		out.B = wire.AppendPingresp(out.B)
+		out.EndMessage()
+		c.wire.Wake()
+		c.reassureAt = now + c.keepAlive/2
+	}
+	return c.reassureAt
 }
 
 // waitingSince returns since when input has waited in the buffer, or in the socket behind unstored publishes, or 0.
