@@ -47,7 +47,12 @@ const rawText = /undefined|NaN|\[object |is not a function|Cannot read prop|<<|a
 
 /** The requests that were refused. Each one is recorded as an event, which would alarm the administrators. */
 const refused = [];
-page.on('response', response => [401, 403].includes(response.status()) && refused.push(new URL(response.url()).pathname));
+/** The requests of the current page. A slow response can arrive after its page was left. */
+const requested = new Set();
+page.on('request', request => requested.add(request));
+page.on('response', response => {
+  if ([401, 403].includes(response.status()) && requested.has(response.request())) refused.push(new URL(response.url()).pathname);
+});
 
 /** Without a majority, a node knows neither the groups that others coordinate, nor whether something that it lacks exists. */
 const isExplained = error => down === 2 && /^The cluster cannot provide this page now/.test(error);
@@ -66,6 +71,7 @@ async function visit(address) {
 async function inspect({ may }, address, needs) {
   const allowed = tag => !tag || may.includes(tag);
   refused.length = 0;
+  requested.clear();
   const { text, error, links } = await visit(address);
   const faults = [rawText.exec(text)?.[0]];
   const expected = allowed(needs) ? address.startsWith('groups/') && isExplained(error) : /do not have permission/.test(error) || isExplained(error);
