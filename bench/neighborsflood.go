@@ -32,8 +32,8 @@ const (
 // floodLimits are the arguments of trine limit set.
 var floodLimits = []string{
 	"--for-user flood max-connections=50",
-	"--vhost flood max-connections=50 max-queues=30 max-publish-rate=2MB max-bytes=10MB",
-	"--topic flood* max-partitions=30 max-publish-rate=2MB max-bytes=10MB",
+	"--vhost flood max-connections=50 max-queues=30 max-publish-rate=2MB max-bytes=5MB",
+	"--topic flood* max-partitions=30 max-publish-rate=2MB max-bytes=5MB",
 }
 
 // flood has a tenant's clients for one protocol. They ignore errors, and never close a connection.
@@ -197,7 +197,15 @@ func floodRocketMQ(ctx context.Context, r *jobRun) (flood, error) {
 	for name, value := range rocketmqtest.Signed(floodTenant, floodTenant, rocketmqtest.Fields{"clientID": floodTenant}, "") {
 		login[name] = fmt.Sprint(value)
 	}
-	creator, err := dialRocket(broker, 1)
+	connect := func(fields rocketclient.Fields) (*rocketclient.Conn, error) {
+		conn, err := dialRocket(broker, 1)
+		if err == nil { // the broker closes a connection that sends no first request
+			_, err = conn.Callers[0].Call(rocketwire.UnregisterClient, fields, nil)
+		}
+		return conn, err
+	}
+	anonymous := rocketclient.Fields{"clientID": floodTenant}
+	creator, err := connect(anonymous)
 	if err != nil {
 		return flood{}, err
 	}
@@ -205,10 +213,7 @@ func floodRocketMQ(ctx context.Context, r *jobRun) (flood, error) {
 	_, err = rocketclient.Call(ctx, broker, rocketclient.CreateTopic, rocketclient.TopicFields(floodTenant, 3), "")
 	return flood{
 		connect: func(context.Context, int) any {
-			conn, err := dialRocket(broker, 1)
-			if err == nil {
-				_, _ = conn.Callers[0].Call(rocketwire.UnregisterClient, login, nil)
-			}
+			conn, _ := connect(login)
 			return conn
 		},
 		create: func(_ context.Context, i int) {
@@ -217,7 +222,7 @@ func floodRocketMQ(ctx context.Context, r *jobRun) (flood, error) {
 			_, _ = creator.Callers[0].Call(rocketclient.CreateTopic, rocketclient.TopicFields(fmt.Sprint(floodTenant, i), 3), nil)
 		},
 		publisher: func(context.Context, int) (func(), error) {
-			conn, err := dialRocket(broker, 1)
+			conn, err := connect(anonymous)
 			return func() {
 				if _, err := conn.Callers[0].Call(rocketclient.SendMessageV2, rocketclient.SendFields(floodTenant, floodTenant, 0), body); err != nil {
 					time.Sleep(time.Millisecond) // a round trip in a real network
