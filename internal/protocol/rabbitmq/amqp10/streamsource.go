@@ -28,7 +28,7 @@ func (l *outgoingLink) attachStream(filters filter.Set) {
 		c.RecordRefusal("filter", filters.Ignored)
 	}
 	if err := declare.Consumer(filters.Arguments, q.Kind, declare.OfQueue(q)); err != nil {
-		l.fail(wire.Errorf(wire.PreconditionFailed, "%s", declare.PlainText(model.AsReply(err).Text)))
+		l.fail(wire.Errorf(wire.PreconditionFailed, "%s", declare.WithoutErlangTerms(model.AsReply(err).Text)))
 		return
 	}
 	l.filter, _, _ = encoding.Cut(filters.Effective)

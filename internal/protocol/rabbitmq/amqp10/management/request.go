@@ -180,7 +180,7 @@ func (r *request) fail(err error) {
 		r.done(nil, reply)
 		return
 	}
-	r.fail(&statusError{statusOf(reply), declare.PlainText(reply.Text)})
+	r.fail(&statusError{statusOf(reply), declare.WithoutErlangTerms(reply.Text)})
 }
 
 // statusOf returns the status with which RabbitMQ reports an error of the model.
