@@ -50,7 +50,7 @@ func removeOldBackups(newest string, keep int, notices io.Writer) error {
 		switch old, err := look(path); {
 		case err != nil:
 			term.Warn("keeping %s, which cannot be read: %v", path, err)
-		case old.Cluster != model.Cluster:
+		case old.Cluster != model.Cluster || model.Cluster == "": // a node of the previous release writes no ID
 			foreign++
 		case !slices.Equal(old.Only, model.Only), omitsHistory(model.Report) && !omitsHistory(old.Report):
 		case complete < keep:
