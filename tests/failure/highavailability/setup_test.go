@@ -190,7 +190,7 @@ func (c *cluster) rebootWithLateAddresses() {
 	}
 }
 
-// copyNodeFile gives a machine the trine.toml of machine 1, with a node ID and its own address.
+// copyNodeFile copies the trine.toml of machine 1 to another machine, with a node ID and its own address.
 func (c *cluster) copyNodeFile(machine, id int) {
 	nodes.Check(c.t, c.Copy(1, machine, "/etc/trine/trine.toml"))
 	c.run(machine, fmt.Sprintf(`sed -i 's/^node = .*/node = %d/; s/^bind = .*/bind = "%s"/' /etc/trine/trine.toml`, id, c.IP(machine)))

@@ -111,7 +111,7 @@ func (c *cluster) upgrade(deb string) {
 	c.expectRouterID(51)
 }
 
-// changeRouterID gives the other cluster the ID 51 too, as release 0.13.0 would, and repeats the setup of this one.
+// changeRouterID sets the ID 51 in the other cluster too, as release 0.13.0 would, and repeats the setup of this one.
 func (c *cluster) changeRouterID(other *cluster) {
 	for _, machine := range other.Running() {
 		other.run(machine, "sed -i 's/virtual_router_id .*/virtual_router_id 51/' "+keepalivedFile+"; systemctl reload keepalived")

@@ -27,7 +27,7 @@ var when = time.UnixMilli(1767323045123).UTC()
 
 // TestEveryProtocolReadsWhatTheOthersWrote has a client of each protocol write into one stream
 // and one of each read it: the stream being Kafka's, AMQP's and RocketMQ's in turn. What they
-// are to see stands in docs/reference/CONVERSION.md, word for word.
+// are to see is in docs/reference/CONVERSION.md, word for word.
 func TestEveryProtocolReadsWhatTheOthersWrote(t *testing.T) {
 	want := conversions(t)
 	for _, owner := range []string{"kafka", "amqp", "rocketmq"} {

@@ -317,7 +317,7 @@ func live(h *protocol.Host, a *amqp091.Front) {
 func expose(h *protocol.Host, a *amqp091.Front, transfers *transfer.Supervisor, s *services, perObject bool) {
 	m := metrics.New(a, metrics.Options{Release: h.Release, Led: h.Led, Traffic: h.Traffic, Short: memoryAlarm(h),
 		Cluster: h.ClusterID, Disk: h.Room, Transfers: transfers, StreamErrors: s.streams.Errors, MQTT: s.mqtt.Stats})
-	h.ClusterID()  // drawn now, it is there for the first who asks
+	h.ClusterID()  // generates the ID before the first request needs it
 	if perObject { // as in RabbitMQ, the management port does not show names without a login
 		h.HTTP.Expose("metrics port", m.PerObject)
 		h.HTTP.Expose("HTTP port", m.Sums)
