@@ -15,6 +15,7 @@ import (
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
 	"trine/internal/service/monitor"
+	"trine/internal/util/english"
 )
 
 type commands struct {
@@ -35,6 +36,15 @@ func Group() *cobra.Command {
 }
 
 func (c *commands) find(text, sort string) ([]monitor.Group, error) {
+	q, err := c.query(text, sort)
+	if err != nil {
+		return nil, err
+	}
+	return remote.All[monitor.Group](&c.Client, "groups", q)
+}
+
+// query selects the groups whose names contain text.
+func (c *commands) query(text, sort string) (url.Values, error) {
 	if err := term.CheckTopicProtocol(c.protocol); err != nil {
 		return nil, err
 	}
@@ -45,20 +55,27 @@ func (c *commands) find(text, sort string) ([]monitor.Group, error) {
 	if c.protocol != "" {
 		q.Set("protocol", c.protocol)
 	}
-	return remote.All[monitor.Group](&c.Client, "groups", q)
+	return q, nil
 }
 
 type missingGroup struct{ error }
 
 // one returns the group of a name.
 func (c *commands) one(name string) (*monitor.Group, error) {
-	all, err := c.find(name, "name")
+	q, err := c.query(name, "name")
+	if err != nil {
+		return nil, err
+	}
+	all, _, missing, err := remote.Pages[monitor.Group](&c.Client, "groups", q, 0)
 	if err != nil {
 		return nil, err
 	}
 	found := slices.DeleteFunc(all, func(g monitor.Group) bool { return g.Name != name })
 	switch len(found) {
 	case 0:
+		if len(missing) > 0 {
+			return nil, fmt.Errorf("cannot determine whether group %q exists: no response from %s; run trine status", name, english.Nodes(missing))
+		}
 		if all, err = c.find("", "name"); err != nil {
 			return nil, err
 		}

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"trine/internal/cli/term"
+	"trine/internal/core"
+	"trine/internal/util/english"
 )
 
 // List returns a list that the node sends in one response.
@@ -25,28 +27,34 @@ func All[T any](c *Client, path string, q url.Values) ([]T, error) {
 
 // First is like All, but a positive limit restricts the number of items. more is the number of those that it omits.
 func First[T any](c *Client, path string, q url.Values, limit int) (all []T, more int, err error) {
+	all, more, missing, err := Pages[T](c, path, q, limit)
+	if len(missing) > 0 {
+		term.Warn("the list of %s may be incomplete: no response from %s", path, english.Nodes(missing))
+	}
+	return all, more, err
+}
+
+// Pages is like First, but returns the nodes that did not respond instead of printing a warning.
+func Pages[T any](c *Client, path string, q url.Values, limit int) (all []T, more int, missing []core.NodeID, err error) {
 	all = []T{}
 	q.Set("page_size", "500")
 	for n := 1; ; n++ {
 		q.Set("page", strconv.Itoa(n))
 		var p struct {
-			Items   []T   `json:"items"`
-			Pages   int   `json:"page_count"`
-			Found   int   `json:"filtered_count"`
-			Missing []int `json:"missing"`
+			Items   []T           `json:"items"`
+			Pages   int           `json:"page_count"`
+			Found   int           `json:"filtered_count"`
+			Missing []core.NodeID `json:"missing"`
 		}
 		if err := c.Call(http.MethodGet, path, q, nil, &p); err != nil {
-			return nil, 0, err
+			return nil, 0, nil, err
 		}
 		all = append(all, p.Items...)
 		if limit > 0 && len(all) >= limit {
-			return all[:limit], p.Found - limit, nil
+			return all[:limit], p.Found - limit, nil, nil
 		}
 		if n >= p.Pages {
-			if len(p.Missing) > 0 {
-				term.Warn("the list of %s may be incomplete: no response from nodes %v", path, p.Missing)
-			}
-			return all, 0, nil
+			return all, 0, p.Missing, nil
 		}
 	}
 }
