@@ -61,7 +61,8 @@ export function view({ node: n, nodes, left, overview }, page) {
 /** Copies on this node that lack messages, those that lack most first. */
 const late = ({ catching_up: c }, page) => section('Lagging replicas', html`${table(page, {
   caption: 'Lagging replicas', rows: c.worst ?? [], key: w => [w.protocol, w.vhost, w.name, w.part].join('\n'), columns: [
-    { name: 'Name', grow: true, cell: w => (['queue', 'stream', 'topic'].includes(w.kind) ? html`<a href=${toObject(w)}>${w.name}</a>` : w.name) },
+    { name: 'Name', grow: true, cell: w => html`${['queue', 'stream', 'topic'].includes(w.kind) ? html`<a href=${toObject(w)}>${w.name}</a>` : w.name}
+      ${w.vhost && w.vhost !== '/' ? html`<small>${w.vhost}</small>` : nothing}` },
     { name: 'Partition', cell: w => w.part ?? '' },
     { name: 'Lag', number: true, cell: w => count(w.records) },
     { name: 'Lag age', number: true, cell: w => lasting(w.ms) },
