@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
 	"strings"
 	"testing"
@@ -17,99 +16,11 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"trine/internal/drill/mqttclient"
 	mqtt "trine/internal/protocol/rabbitmq/mqtt/wire"
 	"trine/internal/protocol/rocketmq/wire"
 	"trine/tests/support/nodes"
 	"trine/tests/support/rocketmqtest"
 )
-
-// A sender stores a message of messageBytes, or waits until it can.
-type sender func() error
-
-const messageBytes = 50_000
-
-var messageBody = strings.Repeat("x", messageBytes)
-
-func (c cluster) amqpChannel(t *testing.T, vhost string) *amqp.Channel {
-	t.Helper()
-	connection := nodes.Must(amqp.Dial("amqp://guest:guest@" + c.Address(2, "amqp") + "/" + vhost))(t)
-	t.Cleanup(func() { connection.Close() })
-	channel := nodes.Must(connection.Channel())(t)
-	check(t, channel.Confirm(false))
-	return channel
-}
-
-func (c cluster) rocketMQ(t *testing.T) *rocketmqtest.Client {
-	t.Helper()
-	client := &rocketmqtest.Client{T: t, Conn: nodes.Must(net.Dial("tcp", c.Address(2, "broker")))(t)}
-	t.Cleanup(func() { client.Conn.Close() })
-	return client
-}
-
-var errNacked = errors.New("the message was nacked")
-
-func publishConfirmed(channel *amqp.Channel, exchange, key string, headers amqp.Table) error {
-	confirmation, err := channel.PublishWithDeferredConfirm(exchange, key, false, false, amqp.Publishing{Headers: headers, Body: []byte(messageBody)})
-	if err == nil && !confirmation.Wait() {
-		return errNacked
-	}
-	return err
-}
-
-// rateSenders return a sender for a tenant, whose virtual host has a queue and whose prefix has a topic of each protocol.
-var rateSenders = map[string]func(t *testing.T, c cluster, tenant string) sender{
-	"amqp": func(t *testing.T, c cluster, tenant string) sender {
-		channel := c.amqpChannel(t, tenant)
-		return func() error { return publishConfirmed(channel, "", "orders", nil) }
-	},
-	"mqtt": func(t *testing.T, c cluster, tenant string) sender {
-		check(t, c.amqpChannel(t, tenant).QueueBind("orders", "orders", "amq.topic", false, nil))
-		session := mqttclient.Session{ID: tenant, VHost: tenant}
-		t.Cleanup(nodes.Must(session.Connect(t.Context(), c.Address(2, "mqtt")))(t).Disconnect)
-		return func() error {
-			return session.PublishAndWait(t.Context(), mqttclient.Message{Topic: "orders", Payload: []byte(messageBody), QoS: 1})
-		}
-	},
-	"http": func(t *testing.T, c cluster, tenant string) sender {
-		url := "http://guest:guest@" + c.Address(2, "http") + "/api/exchanges/" + tenant + "/amq.default/publish"
-		body := `{"properties":{},"routing_key":"orders","payload_encoding":"string","payload":"` + messageBody + `"}`
-		return func() error {
-			response, err := http.Post(url, "application/json", strings.NewReader(body))
-			if err != nil {
-				return err
-			}
-			defer response.Body.Close()
-			if response.StatusCode != http.StatusOK {
-				return errors.New(response.Status)
-			}
-			return nil
-		}
-	},
-	"kafka": func(t *testing.T, c cluster, tenant string) sender {
-		c.run(t, "trine topic create "+tenant+" --partitions 1")
-		producer := c.kafka(t, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
-		return func() error {
-			return producer.ProduceSync(t.Context(), &kgo.Record{Topic: tenant, Value: []byte(messageBody)}).FirstErr()
-		}
-	},
-	"rocketmq": func(t *testing.T, c cluster, tenant string) sender {
-		c.run(t, "trine topic create "+tenant+" --protocol rocketmq --queues 1")
-		producer := c.rocketMQ(t)
-		return func() error {
-			for {
-				switch response := producer.Produce(tenant, 0, "", messageBody); response.Code {
-				case wire.Success:
-					return nil
-				case wire.SystemBusy:
-					time.Sleep(20 * time.Millisecond)
-				default:
-					return errors.New(string(response.Remark))
-				}
-			}
-		}
-	},
-}
 
 // testPublishRate checks that a tenant is slowed to its rate and named by the status, and that no message fails.
 func testPublishRate(t *testing.T, c cluster, protocol string) {
@@ -211,6 +122,20 @@ func testDelayedBytes(t *testing.T, c cluster) {
 			return nil
 		})
 	}
+}
+
+// testRefusedDelayedBytes checks that a delayed message does not count unless it is stored.
+func testRefusedDelayedBytes(t *testing.T, c cluster) {
+	c.run(t, "trine topic create refused --protocol rocketmq --queues 1; trine limit set --topic 'refused*' max-bytes=200kB")
+	defer c.run(t, "trine limit delete --topic 'refused*' max-bytes")
+	rocketMQ := c.rocketMQ(t)
+	// These properties are within their limit only until the broker adds those of the delay.
+	properties := "DELAY\x0118\x02long\x01" + strings.Repeat("x", 32_740) + "\x02"
+	for range 12 { // nodes measure once per second
+		rocketmqtest.WantCode(t, rocketMQ.Produce("refused", 0, properties, strings.Repeat(messageBody, 5)), wire.MessageIllegal)
+		time.Sleep(500 * time.Millisecond)
+	}
+	rocketmqtest.WantCode(t, rocketMQ.Produce("refused", 0, "", "accepted"), wire.Success)
 }
 
 // testPartitionsOfDefinitions checks that a file is refused whole if its topics exceed a limit only together.

@@ -58,7 +58,8 @@ func TestTenantsAreLimited(t *testing.T) {
 	t.Run("connections", func(t *testing.T) { testConnectionLimit(t, c) })
 	t.Run("with other tenants", func(t *testing.T) {
 		tests := map[string]func(*testing.T, cluster){"unacknowledged writes": testUnacknowledgedWrites, "delayed bytes": testDelayedBytes,
-			"paused MQTT client": testPausedMQTTClient, "partitions of definitions": testPartitionsOfDefinitions, "rate of commands": testRateOfCommands}
+			"paused MQTT client": testPausedMQTTClient, "partitions of definitions": testPartitionsOfDefinitions, "rate of commands": testRateOfCommands,
+			"refused delayed bytes": testRefusedDelayedBytes}
 		for protocol := range rateSenders {
 			tests["rate of "+protocol] = func(t *testing.T, c cluster) { testPublishRate(t, c, protocol) }
 		}

@@ -31,6 +31,7 @@ type pendingSend struct {
 
 	recallHandle  string
 	transactionID []byte
+	delayed       delayedSend
 
 	records    []core.Record // set if the send can be retried
 	retryUntil core.Time
@@ -124,10 +125,13 @@ func (s *Session) Appended(token uint64, result core.Appended, err error) {
 	c, node := s.conn, s.service.Node
 	c.W.Lock()
 	defer c.W.Unlock()
+	p := s.pending[token]
+	if err == nil && p.delayed.queue != nil {
+		s.countDelayed(&p)
+	}
 	if c.Gone {
 		return
 	}
-	p := s.pending[token]
 	s.pending[token] = pendingSend{}
 	s.free = append(s.free, uint32(token))
 	c.W.Owe(-p.oneWayBytes())

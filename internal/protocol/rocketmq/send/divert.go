@@ -42,7 +42,7 @@ func (s *Session) divert(now core.Now, h *header, p pendingSend, q *topology.Que
 	if level > 0 {
 		m.Props = wire.WithoutProps(nil, m.Props, wire.PropDelaySeconds, wire.PropDelayMs, wire.PropDeliverMs)
 		m.SetDestination(q.Topic, q.ID)
-		s.countDelayed(p, q, now.Wall+core.Stamp(p.broker.Settings.Delays[p.broker.Settings.Level(level)]))
+		p.delayed = delayedSend{q, now.Wall + core.Stamp(p.broker.Settings.Delays[p.broker.Settings.Level(level)])}
 		s.appendTo(p, topology.ScheduleTopic, p.broker.Settings.Level(level), m)
 	}
 	return level > 0
@@ -63,7 +63,7 @@ func (s *Session) divertToTimer(now core.Now, p pendingSend, q *topology.Queue, 
 	if !strings.HasPrefix(q.Topic, topology.RetryPrefix) {
 		p.recallHandle = delay.RecallHandle(m, q)
 	}
-	s.countDelayed(p, q, at)
+	p.delayed = delayedSend{q, at}
 	s.appendTo(p, topology.TimerTopic, 0, m)
 	return true
 }

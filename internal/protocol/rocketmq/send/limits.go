@@ -57,9 +57,15 @@ func (s *Session) resume(now core.Now) {
 	s.conn.W.Hold(false)
 }
 
-// countDelayed counts a message against the limit of its queue's tenant until it is due.
-func (s *Session) countDelayed(p pendingSend, q *topology.Queue, due core.Stamp) {
-	if stream := q.Stream.Load(); stream != nil {
-		s.service.Node.Limits.CountDelayed(stream.ID, due, p.bytes)
+// delayedSend has the queue and the time at which a delayed message is due. It is zero for other messages.
+type delayedSend struct {
+	queue *topology.Queue
+	due   core.Stamp
+}
+
+// countDelayed counts a stored message against the limit of its queue's tenant until it is due.
+func (s *Session) countDelayed(p *pendingSend) {
+	if stream := p.delayed.queue.Stream.Load(); stream != nil {
+		s.service.Node.Limits.CountDelayed(stream.ID, p.delayed.due, p.bytes)
 	}
 }
