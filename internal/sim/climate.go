@@ -140,7 +140,8 @@ func (r *runner) stand(s *subject, from, to *Node, epoch core.Epoch) {
 }
 
 // servesTooMuch: a copy that is ahead of what every copy has serves readers, the leader
-// dies, and the copy that leads next never had it.
+// dies, and the copy that leads next never had it. The serving node restarts too, because a running follower keeps the
+// entries that it considers committed, and would replace the new leader.
 func (r *runner) servesTooMuch() bool {
 	s := r.open("log", core.Mirror(3, core.FlushEach), false, 1, 2, 3)
 	if s == nil {
@@ -153,6 +154,8 @@ func (r *runner) servesTooMuch() bool {
 	r.w.Run(200 * core.Millisecond)
 	lead.Kill("the leader ends")
 	r.restart(lead, core.Second)
+	third.Kill("the serving node ends")
+	r.restart(third, 100*core.Millisecond)
 	r.w.Run(3 * core.Second)
 	return true
 }

@@ -52,7 +52,8 @@ func (r *runner) isRemoved() bool {
 	return r.w.Until(20*core.Second, func() bool { return n.disk != firstDisk(3) && r.allMembers() })
 }
 
-// handsOver: a leader is drained while what it sends arrives late.
+// handsOver: a leader is drained while what it sends arrives late. It then restarts, because a running node keeps the
+// entries that it considers committed, and would take the leadership back.
 func (r *runner) handsOver() bool {
 	s := r.open("log", core.Mirror(2, core.FlushEach), false, 3, 1)
 	if s == nil {
@@ -68,7 +69,10 @@ func (r *runner) handsOver() bool {
 	if !r.w.Until(10*core.Second, led) {
 		r.fail(Stuck, "node 3 is drained and leads on")
 	}
+	r.w.Nodes[2].Kill("the drained node is turned off")
+	r.restart(r.w.Nodes[2], core.Second)
 	l.late = 0
+	r.w.Run(3 * core.Second)
 	return r.operated(r.w.Nodes[2], core.Operation{Drain: &core.Draining{Node: 3, Back: true}})
 }
 
