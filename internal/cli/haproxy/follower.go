@@ -69,7 +69,8 @@ func followCluster(file string) error {
 	defer cancel()
 	var watching sync.WaitGroup
 	defer watching.Wait()
-	watching.Go(func() { f.master.watchOldWorkers(ctx, f.log) })
+	old := &oldWorkers{master: f.master, log: f.log}
+	watching.Go(func() { old.watch(ctx) })
 	for last := "starting"; ctx.Err() == nil; _ = ctxtime.Sleep(ctx, followInterval) {
 		err := f.update(ctx)
 		switch {

@@ -135,8 +135,19 @@ func TestConnectionsFromBeforeAReloadLeaveAFailedNode(t *testing.T) {
 	f.addNode()
 	nodes.Check(t, f.update(t.Context()))
 	f.connect(3)
-	applied := map[string]serverStates{}
-	apply := func() { f.master.applyStates(nodes.Must(f.master.processes())(t), applied, f.log) }
+	old, now := &oldWorkers{master: f.master, log: f.log}, time.Now()
+	apply := func() { old.update(nodes.Must(f.master.processes())(t), now) }
+
+	// A new worker needs only one failed check to mark a node as down.
+	f.status[2].Store(http.StatusServiceUnavailable)
+	f.awaitState("ready/node2", false)
+	apply()
+	if err := roundTrip(failing[0]); err != nil {
+		t.Fatalf("the first result of a new worker has closed a connection: %v", err)
+	}
+	f.status[2].Store(http.StatusOK)
+	f.awaitState("ready/node2", true)
+	now = now.Add(settleTime)
 
 	f.status[2].Store(http.StatusNotFound) // a stopping node closes its connections itself
 	time.Sleep(time.Second)

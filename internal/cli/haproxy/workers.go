@@ -20,6 +20,10 @@ const (
 	oldWorkersInterval = 100 * time.Millisecond
 	idleInterval       = 500 * time.Millisecond // without old workers
 	commandsPerLine    = 100                    // a line must fit into HAProxy's buffer of 16 KiB
+
+	// settleTime is how long a new worker's results are ignored. It marks a node as down after one failed check instead
+	// of two, and it makes its first checks while the reload keeps the machine busy. It corrects that within this time.
+	settleTime = 3 * time.Second
 )
 
 // serverStates has an entry for each "backend/server" of a worker, which is false if the server is down.
@@ -75,19 +79,27 @@ func (m master) closeSessions(worker string, states serverStates) (int, error) {
 	return len(commands), nil
 }
 
-// watchOldWorkers runs until ctx ends.
-func (m master) watchOldWorkers(ctx context.Context, log *slog.Logger) {
-	applied := map[string]serverStates{}
+// oldWorkers applies the current worker's results to the workers from before a reload.
+type oldWorkers struct {
+	master master
+	log    *slog.Logger
+
+	current string                  // the process ID of the current worker
+	since   time.Time               // when that worker was first seen
+	applied map[string]serverStates // by old worker
+}
+
+// watch runs until ctx ends.
+func (o *oldWorkers) watch(ctx context.Context) {
 	for {
 		pause := oldWorkersInterval
 		// Errors are normal while HAProxy reloads or a worker exits. The next round tries again.
-		p, err := m.processes()
+		p, err := o.master.processes()
 		if err == nil && len(p.old) == 0 {
 			pause = idleInterval
 		}
 		if err == nil {
-			maps.DeleteFunc(applied, func(worker string, _ serverStates) bool { return !slices.Contains(p.old, worker) })
-			m.applyStates(p, applied, log)
+			o.update(p, time.Now())
 		}
 		if ctxtime.Sleep(ctx, pause) != nil {
 			return
@@ -95,26 +107,29 @@ func (m master) watchOldWorkers(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// applyStates updates each old worker for which applied has other states than the current worker.
-func (m master) applyStates(p processes, applied map[string]serverStates, log *slog.Logger) {
-	if len(p.old) == 0 || p.current == "" {
+// update applies the current worker's states to each old worker that has received other ones.
+func (o *oldWorkers) update(p processes, now time.Time) {
+	if p.current != o.current {
+		o.current, o.since, o.applied = p.current, now, map[string]serverStates{}
+	}
+	if len(p.old) == 0 || p.current == "" || now.Sub(o.since) < settleTime {
 		return
 	}
-	states, err := m.serverStates(p.current)
+	states, err := o.master.serverStates(p.current)
 	if err != nil {
 		return
 	}
 	for _, worker := range p.old {
-		if maps.Equal(applied[worker], states) {
+		if maps.Equal(o.applied[worker], states) {
 			continue
 		}
-		closed, err := m.closeSessions(worker, states)
+		closed, err := o.master.closeSessions(worker, states)
 		if err != nil {
 			continue
 		}
-		applied[worker] = states
+		o.applied[worker] = states
 		if closed > 0 {
-			log.Info("closed connections of an old HAProxy worker to a node that is down", "worker", worker, "connections", closed)
+			o.log.Info("closed connections of an old HAProxy worker to a node that is down", "worker", worker, "connections", closed)
 		}
 	}
 }
