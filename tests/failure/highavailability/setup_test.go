@@ -70,7 +70,11 @@ func TestClusterSurvivesTheChangesInTheGuide(t *testing.T) {
 	c.follow(5, "trine node remove 3", "trine status --wait 10m")
 	c.checkTargets("removal of node 3", began)
 	for _, machine := range c.Running() {
-		c.run(machine, "grep -q node5 /etc/haproxy/haproxy.cfg; if grep node3 /etc/haproxy/haproxy.cfg; then exit 1; fi")
+		// Each machine asks its node for changes every two seconds, and the removal may have ended just now.
+		nodes.Poller{Timeout: 10 * time.Second, Interval: 100 * time.Millisecond}.Await(t, "HAProxy's configuration", func() error {
+			_, err := c.Run(machine, "grep -q node5 /etc/haproxy/haproxy.cfg; if grep node3 /etc/haproxy/haproxy.cfg; then exit 1; fi")
+			return err
+		})
 	}
 
 	// Idle consumers resume only if conntrackd has survived the firewall and the reboots, and works on the new machines.
