@@ -63,7 +63,7 @@ func testRefusals(t *testing.T, from, to site) {
 	for want, change := range map[string]object{
 		"login failed":              {"password": "hunter2"},
 		"tag administrator":         {"user": "viewer", "password": "hunter2"},
-		"name and password":         {"user": ""},
+		"name and password":         {"user": nil},
 		"cannot open virtual host":  {"vhost": "missing"},
 		"connection refused":        {"management": "http://" + from.host + ":1"},
 		"with --vhost":              {"from": []string{"amqp://" + from.host + "/refusals"}},
@@ -74,6 +74,7 @@ func testRefusals(t *testing.T, from, to site) {
 	} {
 		spec := from.spec()
 		maps.Copy(spec, change)
+		maps.DeleteFunc(spec, func(_ string, value any) bool { return value == nil })
 		err := to.api("POST", "trine/v1/links", spec, nil)
 		if check(t, contains(err, want)); contains(err, "hunter2") == nil {
 			t.Errorf("the error contains the password: %v", err)
