@@ -225,6 +225,7 @@ func (t *taker) Lent(ls []core.Lend) {
 		t.s.lent[v]++
 		t.s.meter.finish(opDeliver, 0, v, nil)
 		t.s.holder[v], t.s.since[v] = t, t.s.w.now
+		delete(t.s.w.deliveries, queuedMessage{t.s.id, v})
 		if t.s.settled[v] {
 			t.s.broken(CameAgain, "%s was settled, and came again at node %d", v, t.n.ID)
 		}
@@ -286,7 +287,7 @@ func (t *taker) Settled(token uint64, err error) {
 	if st := t.n.Streams[t.s.name]; st != nil {
 		ended = max(ended, t.n.without[st.Leader])
 	}
-	if err == nil && t.s.holder[v] == t && ended < t.s.since[v] {
+	if err == nil && t.s.holder[v] == t && ended < t.s.since[v] && !t.s.w.deliveries.elsewhere(queuedMessage{t.s.id, v}, t.n.ID) {
 		t.s.settled[v] = true
 	}
 }

@@ -310,6 +310,7 @@ func (n *Node) carryOut(events int, wake core.Time) {
 		n.probeDisk()
 	}
 	for _, s := range t.Sends {
+		n.w.deliveries.observe(s.To, s.Msg)
 		n.w.wire(n.ID, s.To).send(n, s.Lane, s.Msg)
 	}
 	n.resetLinks(t.Resets)

@@ -34,6 +34,7 @@ type World struct {
 	diverged    []Finding
 	lies        *Plant // the planted bug of this run; nil: none
 	leaders     map[string]core.NodeID
+	deliveries  deliveriesInFlight
 	unsure      map[string]bool // streams that may lose by their kind: copies are compared at the end
 	tiny        bool            // files are small and the cleaner is at work
 	keepsLogs   bool            // the data directories have the format with kept log files
@@ -86,7 +87,7 @@ var newObserver func(*World) observer
 func NewWorld(seed uint64, n int) *World {
 	w := &World{Seed: seed, rng: rand.New(rand.NewPCG(seed, 0x7472696e65)), Fired: map[string]int{},
 		links: map[[2]core.NodeID]*wire{}, leaders: map[string]core.NodeID{}, unsure: map[string]bool{}, hash: fnv.New64a(),
-		timeline: &timeline{now: core.Second}}
+		timeline: &timeline{now: core.Second}, deliveries: deliveriesInFlight{}}
 	if seedJitter(seed); newObserver != nil {
 		w.observer = newObserver(w)
 	}
