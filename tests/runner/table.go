@@ -181,7 +181,7 @@ var everyRelease = []part{
 	{name: "suites-ha-faults", tier: release, minutes: 16, reads: `docs/operate/HIGH-AVAILABILITY.md docs/operate/NODES.md`,
 		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability -TestFullCPULoad* -TestDoctor* -TestSidecar*
 			-TestTwoClusters* -TestOperator*`}}}},
-	{name: "soak", tier: release, minutes: 11, steps: []step{buildBinary, {script: `bin/trine drill soak --duration 10m`}}}, // with a new seed
+	{name: "soak", tier: release, minutes: 11, steps: []step{tools, buildBinary, {script: `bin/trine drill soak --duration 10m`}}}, // with a new seed
 
 	// The excluded tests are slow, and gain nothing from the race detector.
 	{name: "race-packages", tier: release, minutes: 7, steps: []step{tools, {race: true, parallel: 3, repeats: []string{`
@@ -372,7 +372,7 @@ var rotation = []part{
 		steps: []step{mosquitto, {owns: []string{`./tests/protocol/mqttconformance TestMosquittoPassesTheScenarios`}}}},
 
 	{name: "drill-faults", tier: release, minutes: 11, subject: replication + ` internal/drill`,
-		steps: []step{buildBinary, {script: `bin/trine drill run --all --runs 2 && bin/trine drill site-loss`}}},
+		steps: []step{tools, buildBinary, {script: `bin/trine drill run --all --runs 2 && bin/trine drill site-loss`}}},
 
 	// The required share of caught mutants applies to the whole sample, so it is not divided by area.
 	{name: "mutants-known", tier: release, minutes: 6, subject: `internal/sim`, reads: `internal/sim tests/mutants`,
