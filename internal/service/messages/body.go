@@ -10,7 +10,8 @@ import (
 )
 
 // WriteBody writes the whole body of a message that Browse could show. After an error, it has written nothing.
-func (br *Browser) WriteBody(ctx context.Context, w io.Writer, t *bulk.Target, partition int, offset core.Offset) error {
+func (br *Browser) WriteBody(ctx context.Context, w io.Writer, t *bulk.Target, partition int, offset core.Offset) (err error) {
+	defer nameTarget(&err, t)
 	if partition >= len(t.Streams) {
 		return core.Fail("read message", core.NotExist, "%q has no partition %d", t.Name, partition)
 	}

@@ -76,7 +76,8 @@ type shelf struct {
 }
 
 // Browse shows messages and takes none: neither queues nor consumers notice.
-func (br *Browser) Browse(ctx context.Context, t *bulk.Target, w Want) (*Browsed, error) {
+func (br *Browser) Browse(ctx context.Context, t *bulk.Target, w Want) (_ *Browsed, err error) {
+	defer nameTarget(&err, t)
 	scanners, release, err := br.reserveScanners(ctx, min(len(t.Streams), partitionsAtOnce))
 	if err != nil {
 		return nil, err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
@@ -248,6 +249,21 @@ func TestATopicIsBrowsedAsFarAsItsPartitionsAnswer(t *testing.T) {
 	down[a.Name] = true
 	if _, err := s.browser.Browse(t.Context(), o, Want{Partition: -1, Max: 9}); core.KindOf(err) != core.NoLeader {
 		t.Errorf("nothing can be read: %v", err)
+	}
+}
+
+func TestErrorsNameTheTopicInsteadOfItsStream(t *testing.T) {
+	s := newShop(t)
+	s.publish(s.define("kafka/clicks/0", nil), core.Record{Stamp: 1, Value: []byte("x")})
+	s.Fail(func(verb, name string) error { return &core.Error{Op: verb, Name: name, Kind: core.NoLeader} })
+	topic := s.target("kafka/clicks/")
+	_, browseErr := s.browser.Browse(t.Context(), topic, Want{Partition: -1, Max: 9})
+	_, searchErr := s.browser.Search(t.Context(), topic, &Query{})
+	bodyErr := s.browser.WriteBody(t.Context(), io.Discard, topic, 0, 0)
+	for request, err := range map[string]error{"browse": browseErr, "search": searchErr, "body": bodyErr} {
+		if core.KindOf(err) != core.NoLeader || !strings.Contains(err.Error(), `"clicks"`) {
+			t.Errorf("%s: got %v, want an error that the topic has no leader", request, err)
+		}
 	}
 }
 

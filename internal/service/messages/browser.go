@@ -2,12 +2,14 @@ package messages
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"trine/internal/core"
 	"trine/internal/core/forecast"
 	"trine/internal/front"
 	"trine/internal/service/auth"
+	"trine/internal/service/bulk"
 	"trine/internal/service/tier"
 	"trine/internal/util/memory"
 )
@@ -43,6 +45,16 @@ func (br *Browser) Find(ctx context.Context, f core.Find) (core.Offset, error) {
 	found, err := withBucket(ctx, br.core.Log(), bucketWait, func(log front.Log, done func(core.Found, error)) { log.Find(f, done) },
 		func(found core.Found) bool { return found.Remote != nil })
 	return found.Offset, err
+}
+
+// nameTarget replaces the internal name of one of t's streams in an error with the name of the queue or topic.
+func nameTarget(err *error, t *bulk.Target) {
+	e, ok := (*err).(*core.Error)
+	if ok && slices.ContainsFunc(t.Streams, func(st *core.Stream) bool { return st != nil && st.Name == e.Name }) {
+		renamed := *e
+		renamed.Name = t.Name
+		*err = &renamed
+	}
 }
 
 // bucketWait limits the wait for tiered storage. It is shorter than the time limits of the requests, so that they can

@@ -60,7 +60,8 @@ type searchPartition struct {
 
 // Search returns the next messages of a queue or topic that match a query, without consuming them. It does a bounded
 // amount of work, so a result may have no items but a cursor. The caller must check the permission to read.
-func (br *Browser) Search(ctx context.Context, t *bulk.Target, q *Query) (*SearchResult, error) {
+func (br *Browser) Search(ctx context.Context, t *bulk.Target, q *Query) (_ *SearchResult, err error) {
+	defer nameTarget(&err, t)
 	if err := q.validate(); err != nil {
 		return nil, err
 	}
