@@ -255,6 +255,20 @@ func TestStatusThatContradictsAFaultIsReported(t *testing.T) {
 	}
 }
 
+func TestNodeThatStartsOnAStalledDiskMayBeReportedAsDown(t *testing.T) {
+	h := &health.Report{Verdict: health.Degraded, Asked: 1, Reasons: []health.Reason{{Because: "node 2 is down"}}}
+	for restarted, complaints := range map[int]int{2: 0, 3: 1} {
+		a := newStatusAuditor(Topology{}, time.Second)
+		restart := a.track(&soakFault{kind: faultTerm, nodes: []int{restarted}})
+		a.track(&soakFault{kind: faultDiskStall, nodes: []int{2}})
+		restart()
+		a.audit(h, time.Now().Add(time.Second+time.Millisecond))
+		if len(a.wrong) != complaints {
+			t.Errorf("after a restart of node %d: got %q, want %d complaints", restarted, a.wrong, complaints)
+		}
+	}
+}
+
 func TestStatusMustNameAWrongClock(t *testing.T) {
 	for reason, complaints := range map[string]int{"the clock of node 2 is 1h ahead": 0, "the clock of node 1 is 1h behind": 1,
 		"node 2 did not report replica status in time": 1} {

@@ -27,6 +27,7 @@ type statusAuditor struct {
 	compared int      // answers that had to reflect a fault
 	wrong    []string // the first wrong claim for each fault
 	reported map[*soakFault]bool
+	hidden   map[*soakFault]bool // disk stalls during which their node was started
 
 	ended       map[*soakFault]time.Time   // when their effects must have disappeared from status
 	falseCauses map[core.NodeID]falseCause // in the last answer of each node
@@ -51,7 +52,7 @@ const stallPenaltyMax = time.Minute
 
 func newStatusAuditor(t Topology, grace time.Duration) *statusAuditor {
 	return &statusAuditor{topology: t, grace: grace, active: map[*soakFault]time.Time{}, reported: map[*soakFault]bool{},
-		ended: map[*soakFault]time.Time{}, falseCauses: map[core.NodeID]falseCause{}}
+		hidden: map[*soakFault]bool{}, ended: map[*soakFault]time.Time{}, falseCauses: map[core.NodeID]falseCause{}}
 }
 
 // track records that a fault is in place. Call the result before the fault is repaired.
@@ -59,13 +60,29 @@ func (a *statusAuditor) track(f *soakFault) (ending func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.active[f] = time.Now()
+	for earlier, until := range a.ended {
+		if time.Until(until) > a.grace { // its nodes may still be starting
+			a.hideStalls(earlier)
+		}
+	}
 	return func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		delete(a.active, f)
+		a.hideStalls(f)
 		a.repaired = time.Now()
 		if a.ended[f] = a.repaired.Add(2 * a.grace); f.kind == faultPacketLoss || f.kind == faultLargePackets {
 			a.ended[f] = a.ended[f].Add(stallPenaltyMax)
+		}
+	}
+}
+
+// hideStalls records the disk stalls of the nodes that start after a fault. Such a node cannot open its data directory,
+// so the others know only that it is down.
+func (a *statusAuditor) hideStalls(ending *soakFault) {
+	for f := range a.active {
+		if ending.endsProcess() && f.kind == faultDiskStall && slices.Contains(ending.nodes, f.nodes[0]) {
+			a.hidden[f] = true
 		}
 	}
 }
@@ -98,7 +115,11 @@ func (a *statusAuditor) audit(h *health.Report, asked time.Time) {
 	a.compared++
 	claim := falseClaim(h, evident)
 	if claim == "" && len(a.active) == 1 && asked.Sub(a.repaired) >= a.grace { // another fault can hide the cause
-		claim = missingCause(h, evident[0], a.topology)
+		apparent := evident[0]
+		if a.hidden[apparent] {
+			apparent = &soakFault{kind: faultKill, nodes: apparent.nodes}
+		}
+		claim = missingCause(h, apparent, a.topology)
 	}
 	if claim != "" && !a.reported[evident[0]] {
 		a.reported[evident[0]] = true
