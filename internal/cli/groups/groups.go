@@ -14,6 +14,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	rocketmq "trine/internal/protocol/rocketmq/interop"
 	"trine/internal/service/monitor"
 	"trine/internal/util/english"
 )
@@ -71,11 +72,14 @@ func (c *commands) one(name string) (*monitor.Group, error) {
 		return nil, err
 	}
 	found := slices.DeleteFunc(all, func(g monitor.Group) bool { return g.Name != name })
-	switch len(found) {
-	case 0:
-		if len(missing) > 0 {
+	if len(missing) > 0 && c.protocol != string(rocketmq.Name) { // every node knows all RocketMQ groups
+		if len(found) == 0 {
 			return nil, fmt.Errorf("cannot determine whether group %q exists: no response from %s; run trine status", name, english.Nodes(missing))
 		}
+		term.Warn("the list of groups may be incomplete: no response from %s", english.Nodes(missing))
+	}
+	switch len(found) {
+	case 0:
 		if all, err = c.find("", "name"); err != nil {
 			return nil, err
 		}
