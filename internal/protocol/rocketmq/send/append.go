@@ -126,7 +126,7 @@ func (s *Session) Appended(token uint64, result core.Appended, err error) {
 	c.W.Lock()
 	defer c.W.Unlock()
 	p := s.pending[token]
-	if err == nil && p.delayed.queue != nil {
+	if p.delayed.queue != nil && (err == nil || core.KindOf(err) == core.Unknown) { // after a timeout, it may be stored
 		s.countDelayed(&p)
 	}
 	if c.Gone {
