@@ -23,7 +23,7 @@ const (
 
 	// settleTime is how long a new worker's results are ignored. It marks a node as down after one failed check instead
 	// of two, and it makes its first checks while the reload keeps the machine busy. It corrects that within this time.
-	settleTime = 3 * time.Second
+	settleTime = 5 * time.Second
 )
 
 // serverStates has an entry for each "backend/server" of a worker, which is false if the server is down.
