@@ -8,21 +8,27 @@ type queuedMessage struct {
 	value  string
 }
 
-// deliveriesInFlight has the destination of each delivery that a leader has sent, and that no consumer has received yet.
-// Such a message no longer belongs to its previous consumer, even if the destination fails before it arrives.
-type deliveriesInFlight map[queuedMessage]core.NodeID
+// delivery is a message's destination, and the epoch of the leader that has sent it.
+type delivery struct {
+	to    core.NodeID
+	epoch core.Epoch
+}
+
+// deliveriesInFlight has the deliveries that a leader has sent, and that no consumer has received yet.
+type deliveriesInFlight map[queuedMessage]delivery
 
 // observe records the deliveries in a message to a node.
 func (d deliveriesInFlight) observe(to core.NodeID, m core.Message) {
 	if sent, ok := m.(*core.Lends); ok {
 		for i := range sent.Lends {
-			d[queuedMessage{sent.Stream, string(sent.Lends[i].Record.Value)}] = to
+			d[queuedMessage{sent.Stream, string(sent.Lends[i].Record.Value)}] = delivery{to, sent.Epoch}
 		}
 	}
 }
 
-// elsewhere reports whether a message is on its way to a node other than the given one.
-func (d deliveriesInFlight) elsewhere(m queuedMessage, node core.NodeID) bool {
-	to, ok := d[m]
-	return ok && to != node
+// supersede reports whether a later leader has sent a message to another node. It then no longer belongs to its previous
+// consumer, even if that node fails before it arrives.
+func (d deliveriesInFlight) supersede(m queuedMessage, previous delivery) bool {
+	next := d[m]
+	return next.epoch > previous.epoch && next.to != previous.to
 }

@@ -26,7 +26,8 @@ type subject struct {
 	tried   map[string]bool        // and those whose acceptance was asked, and may hold
 	served  map[string]core.NodeID // what a copy served as committed, and where
 	lent    map[string]int
-	holder  map[string]*taker // who was lent a value last
+	holder  map[string]*taker     // who was lent a value last
+	epochs  map[string]core.Epoch // of that delivery
 	since   map[string]core.Time
 	safe    func(*taker) bool // nothing befalls its node: what it accepts is gone, answered or not
 	gone    map[string]bool   // accepted by such a one
@@ -226,6 +227,9 @@ func (t *taker) Lent(ls []core.Lend) {
 		t.s.meter.finish(opDeliver, 0, v, nil)
 		t.s.holder[v], t.s.since[v] = t, t.s.w.now
 		delete(t.s.w.deliveries, queuedMessage{t.s.id, v})
+		if st := t.n.Streams[t.s.name]; st != nil {
+			t.s.epochs[v] = st.Epoch
+		}
 		if t.s.settled[v] {
 			t.s.broken(CameAgain, "%s was settled, and came again at node %d", v, t.n.ID)
 		}
@@ -287,7 +291,8 @@ func (t *taker) Settled(token uint64, err error) {
 	if st := t.n.Streams[t.s.name]; st != nil {
 		ended = max(ended, t.n.without[st.Leader])
 	}
-	if err == nil && t.s.holder[v] == t && ended < t.s.since[v] && !t.s.w.deliveries.elsewhere(queuedMessage{t.s.id, v}, t.n.ID) {
+	superseded := t.s.w.deliveries.supersede(queuedMessage{t.s.id, v}, delivery{t.n.ID, t.s.epochs[v]})
+	if err == nil && t.s.holder[v] == t && ended < t.s.since[v] && !superseded {
 		t.s.settled[v] = true
 	}
 }

@@ -277,7 +277,8 @@ func (r *runner) allMembers() bool {
 func (r *runner) subject(name string, p core.Policy, queue bool) *subject {
 	s := &subject{w: r.w, name: name, policy: p, queue: queue, acked: map[string]bool{}, offsets: map[string]core.Offset{}, sent: map[string]bool{},
 		settled: map[string]bool{}, tried: map[string]bool{}, served: map[string]core.NodeID{},
-		lent: map[string]int{}, gone: map[string]bool{}, holder: map[string]*taker{}, since: map[string]core.Time{}, lossy: func() bool { return false }}
+		lent: map[string]int{}, gone: map[string]bool{}, holder: map[string]*taker{}, since: map[string]core.Time{},
+		epochs: map[string]core.Epoch{}, lossy: func() bool { return false }}
 	r.subjects = append(r.subjects, s)
 	return s
 }
