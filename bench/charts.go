@@ -30,7 +30,7 @@ var charts = []chart{
 	{file: "docs/failover.svg", page: "docs/reference/AVAILABILITY.md", bars: failoverBars,
 		title: "Longest wait of a Java client when a machine dies (HAProxy, default timeouts)"},
 	{file: "docs/cpu.svg", page: "docs/reference/BENCHMARKS.md", bars: cpuBars, reference: 1,
-		title: "Trine's CPU time per message (the other broker needs 100%)"},
+		title: "Trine's CPU time per message at equal durability (the other broker needs 100%)"},
 }
 
 // chartsMain is bench/run charts.
@@ -116,16 +116,16 @@ func longestWait(cell string) (longest bar) {
 	return longest
 }
 
+// cpuBars omits classic queues and publishing to streams, because only Trine flushes their messages.
 func cpuBars(table []map[string]string) (bars []bar, err error) {
 	for _, t := range []tableRow{
-		{"amqp-quorum-3", "RabbitMQ quorum queue, 100 bytes"},
-		{"amqp-1m-3", "RabbitMQ quorum queue, 1 MiB"},
-		{"amqp-1m-1", "RabbitMQ classic queue, 1 MiB"},
+		{"amqp-quorum-3", "RabbitMQ quorum queue, 100 bytes, flushed"},
+		{"amqp-1m-3", "RabbitMQ quorum queue, 1 MiB, flushed"},
 		{"stream-first-1", "RabbitMQ stream, reading a backlog"},
-		{"kafka-batch-1", "Kafka, producing 16 KiB batches"},
-		{"kafka-mebibyte-1", "Kafka, producing 1 MiB batches"},
+		{"kafka-batch-1", "Kafka, 16 KiB batches, not flushed"},
+		{"kafka-mebibyte-1", "Kafka, 1 MiB batches, not flushed"},
 		{"kafka-fetch-first-1", "Kafka, reading a backlog"},
-		{"rocket-one-4.9.7-64x128", "RocketMQ, sending 128 bytes"},
+		{"rocket-one-4.9.7-64x128", "RocketMQ, 128 bytes, not flushed"},
 	} {
 		i := slices.IndexFunc(table, func(row map[string]string) bool { return strings.HasPrefix(row["Benchmark"], "`"+t.name+"`") })
 		if i < 0 {
