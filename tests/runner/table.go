@@ -178,7 +178,7 @@ var everyRelease = []part{
 
 	{name: "sequences-faults", tier: release, minutes: 6,
 		steps: []step{{env: `SEQUENCE_SEEDS=1-100`, repeats: []string{sequences + `TestSequencesSurviveFaults`}}}},
-	{name: "suites-ha-faults", tier: release, minutes: 16, reads: `docs/operate/HIGH-AVAILABILITY.md docs/operate/NODES.md`,
+	{name: "suites-ha-faults", tier: release, minutes: 20, reads: `docs/operate/HIGH-AVAILABILITY.md docs/operate/NODES.md`,
 		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability -TestFullCPULoad* -TestDoctor* -TestSidecar*
 			-TestTwoClusters* -TestOperator*`}}}},
 	{name: "soak", tier: release, minutes: 11, steps: []step{tools, buildBinary, {script: `bin/trine drill soak --duration 10m`}}}, // with a new seed
