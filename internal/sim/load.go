@@ -26,7 +26,7 @@ type subject struct {
 	tried   map[string]bool        // and those whose acceptance was asked, and may hold
 	served  map[string]core.NodeID // what a copy served as committed, and where
 	lent    map[string]int
-	holder  map[string]*taker     // who was lent a value last
+	holder  map[string]*taker     // the consumer that last received a value
 	epochs  map[string]core.Epoch // of that delivery
 	since   map[string]core.Time
 	safe    func(*taker) bool // nothing befalls its node: what it accepts is gone, answered or not

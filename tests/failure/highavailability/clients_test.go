@@ -96,10 +96,11 @@ func (c *clients) checkTargets(event string, began time.Time) (longest float64) 
 	if err := c.load.AwaitFlowing(c.t.Context(), recoveryTimeout); err != nil {
 		c.t.Errorf("%s: %v", event, err)
 	}
+	writeFailed := c.awaitFailedWrite(began)
 	results := nodes.Must(c.load.Interruptions(began, time.Now()))(c.t)
 	var table strings.Builder
 	for _, target := range c.targets {
-		if target.client == afterFailedWrite.client && nodes.Must(c.load.RocketMQWriteFailed(began))(c.t) {
+		if target.client == afterFailedWrite.client && writeFailed {
 			c.t.Logf("%s: a write of %s failed, so it did not cancel its requests", event, target.client.Name)
 			target = afterFailedWrite
 		}
@@ -119,6 +120,20 @@ func (c *clients) checkTargets(event string, began time.Time) (longest float64) 
 	}
 	c.t.Logf("%s:%s", event, &table)
 	return longest
+}
+
+// awaitFailedWrite reports whether afterFailedWrite applies to an event. If so, it waits until the client's pending requests
+// have timed out. One queue can pause while its flow continues, and that pause must not count for the next event.
+func (c *clients) awaitFailedWrite(began time.Time) bool {
+	if !slices.ContainsFunc(c.targets, func(t target) bool { return t.client == afterFailedWrite.client }) {
+		return false
+	}
+	failed := nodes.Must(c.load.LastFailedRocketMQWrite())(c.t)
+	if !failed.After(began) {
+		return false
+	}
+	time.Sleep(time.Until(failed.Add(time.Duration(afterFailedWrite.consumer+slack) * time.Second)))
+	return true
 }
 
 // checkDelivery ends the load, and accounts for every message.
