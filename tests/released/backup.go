@@ -21,6 +21,7 @@ var notInBackups = map[string]string{
 	"rejoined": "lost messages", "lost-transactions": "lost messages", "recorded-loss": "events",
 	"taken-over": "leader epochs", "mqtt": "wills", "quorum-returns": "delivery counts and retry delays",
 	"rocket-pending-reset": "that an offset is a pending reset",
+	"imported-definitions": "the definitions file, which a new cluster imports before any restore",
 }
 
 // makeBackup backs up an archive's cluster with the program that created the archive.
