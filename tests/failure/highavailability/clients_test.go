@@ -40,9 +40,9 @@ var targets = []target{
 	{outage.StreamJava, 2*5 + 3, 2*5 + 3},
 }
 
-// afterFailedWrite replaces its client's target if that client notices a broken connection while it writes. It then
-// leaves the connection's other requests pending until they time out, which the broker cannot prevent.
-var afterFailedWrite = target{outage.RocketMQJava5, 6, 30 + 3}
+// afterAbandonment replaces its client's target if that client's log shows that it did not cancel the requests of a
+// broken connection. They then remain pending until they time out, which the broker cannot prevent.
+var afterAbandonment = target{outage.RocketMQJava5, 6, 30 + 3}
 
 const (
 	// slack is by how many seconds an interruption may exceed its target on a busy machine. The sum is still less than
@@ -96,13 +96,13 @@ func (c *clients) checkTargets(event string, began time.Time) (longest float64) 
 	if err := c.load.AwaitFlowing(c.t.Context(), recoveryTimeout); err != nil {
 		c.t.Errorf("%s: %v", event, err)
 	}
-	writeFailed := c.awaitFailedWrite(began)
+	abandoned := c.awaitAbandonedRequests(began)
 	results := nodes.Must(c.load.Interruptions(began, time.Now()))(c.t)
 	var table strings.Builder
 	for _, target := range c.targets {
-		if target.client == afterFailedWrite.client && writeFailed {
-			c.t.Logf("%s: a write of %s failed, so it did not cancel its requests", event, target.client.Name)
-			target = afterFailedWrite
+		if target.client == afterAbandonment.client && abandoned {
+			c.t.Logf("%s: %s did not cancel the requests of a broken connection", event, target.client.Name)
+			target = afterAbandonment
 		}
 		r := results[target.client]
 		producer, consumer := r.Producer.Seconds(), r.Consumer.Seconds()
@@ -122,17 +122,18 @@ func (c *clients) checkTargets(event string, began time.Time) (longest float64) 
 	return longest
 }
 
-// awaitFailedWrite reports whether afterFailedWrite applies to an event. If so, it waits until the client's pending requests
-// have timed out. One queue can pause while its flow continues, and that pause must not count for the next event.
-func (c *clients) awaitFailedWrite(began time.Time) bool {
-	if !slices.ContainsFunc(c.targets, func(t target) bool { return t.client == afterFailedWrite.client }) {
+// awaitAbandonedRequests reports whether afterAbandonment applies to an event. If so, it waits until its limit is exceeded,
+// so that a longer pause fails this event. One queue can pause while its flow continues.
+func (c *clients) awaitAbandonedRequests(began time.Time) bool {
+	if !slices.ContainsFunc(c.targets, func(t target) bool { return t.client == afterAbandonment.client }) {
 		return false
 	}
-	failed := nodes.Must(c.load.LastFailedRocketMQWrite())(c.t)
-	if !failed.After(began) {
+	last := nodes.Must(c.load.LastAbandonedRocketMQConnection())(c.t)
+	if !last.After(began) {
 		return false
 	}
-	time.Sleep(time.Until(failed.Add(time.Duration(afterFailedWrite.consumer+slack) * time.Second)))
+	limit := time.Duration(afterAbandonment.consumer+slack) * time.Second
+	time.Sleep(time.Until(last.Add(limit + 2*time.Second)))
 	return true
 }
 

@@ -5,29 +5,43 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"time"
 )
 
 var (
-	failedWriteLine = regexp.MustCompile(`(?m)^(\S+ \S+) WARN .* - send a request command to channel <.*failed\.$`)
+	inactiveLine    = regexp.MustCompile(`(?m)^(\S+ \S+) .* PIPELINE: channelInactive, the channel\[addr=\S*, id=(\w+)\]$`)
+	closeLine       = regexp.MustCompile(`(?m) PIPELINE: CLOSE channel\[addr=\S*, id=(\w+)\]$`)
 	rocketMQLogZone = time.FixedZone("GMT+8", 8*60*60) // whatever the machine's time zone is
 )
 
-// LastFailedRocketMQWrite returns when [RocketMQJava5] last logged a failed write to a connection, or the zero time.
-// A request that fails because the client reads a reset or the end of the connection does not count.
-func (l *Load) LastFailedRocketMQWrite() (time.Time, error) {
-	name := filepath.Join(l.home(RocketMQJava5.runtime), "logs", "rocketmqlogs", "rocketmq_client.log")
-	log, err := os.ReadFile(name)
+// LastAbandonedRocketMQConnection returns when [RocketMQJava5] last lost a connection without canceling its pending
+// requests, or the zero time.
+//
+// The client cancels requests in its CLOSE handler, which it runs only for a connection that is still in its table.
+// If another thread needs the broken connection first, that thread replaces the entry, and the handler never runs.
+func (l *Load) LastAbandonedRocketMQConnection() (time.Time, error) {
+	log, err := os.ReadFile(filepath.Join(l.home(RocketMQJava5.runtime), "logs", "rocketmqlogs", "rocketmq_client.log"))
 	if err != nil {
 		return time.Time{}, err
 	}
-	lines := failedWriteLine.FindAllSubmatch(log, -1)
-	if len(lines) == 0 {
-		return time.Time{}, nil
+	return lastAbandonedConnection(string(log))
+}
+
+func lastAbandonedConnection(log string) (time.Time, error) {
+	closed := map[string]bool{}
+	for _, line := range closeLine.FindAllStringSubmatch(log, -1) {
+		closed[line[1]] = true
 	}
-	last, err := time.ParseInLocation("2006-01-02 15:04:05.000", string(lines[len(lines)-1][1]), rocketMQLogZone)
-	if err != nil {
-		return time.Time{}, fmt.Errorf("invalid time in %s: %w", name, err)
+	for _, line := range slices.Backward(inactiveLine.FindAllStringSubmatch(log, -1)) {
+		if closed[line[2]] {
+			continue
+		}
+		at, err := time.ParseInLocation("2006-01-02 15:04:05.000", line[1], rocketMQLogZone)
+		if err != nil {
+			return time.Time{}, fmt.Errorf("invalid time in RocketMQ's client log: %w", err)
+		}
+		return at, nil
 	}
-	return last, nil
+	return time.Time{}, nil
 }
