@@ -79,6 +79,8 @@ type conn struct {
 	moving       bool // see LocalConn.Move
 	getBatch     int  // if not 0, basic.get returns up to this many messages, followed by basic.get-empty
 
+	secrets []string // of the connection.update-secret methods without a response; the first one is being checked
+
 	origins []Origin // of the next messages; see LocalConn.PublishAll
 
 	channels map[uint16]*channel
@@ -232,9 +234,8 @@ func (c *conn) method(now core.Now, m wire.Method) error {
 			return nil
 		}
 	case *wire.ConnectionUpdateSecret:
-		if c.stage == running && !c.Auth.Waiting() {
-			c.updateSecret(m)
-			return nil
+		if c.stage == running {
+			return c.updateSecret(m)
 		}
 	}
 	return &wire.Error{Code: wire.ChannelError, ID: m.ID(),

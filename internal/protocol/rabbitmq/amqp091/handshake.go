@@ -1,6 +1,7 @@
 package amqp091
 
 import (
+	"fmt"
 	"slices"
 
 	"trine/internal/core"
@@ -123,13 +124,32 @@ func (c *conn) open(m *wire.ConnectionOpen) {
 	})
 }
 
-// updateSecret answers connection.update-secret. A refused secret closes the connection.
-func (c *conn) updateSecret(m *wire.ConnectionUpdateSecret) {
-	c.UpdateSecret(string(m.Secret), func(err error) {
+// pendingSecretsMax limits the connection.update-secret methods that a client can send without awaiting their responses.
+const pendingSecretsMax = 16
+
+// updateSecret handles connection.update-secret. Overlapping updates are applied in order.
+func (c *conn) updateSecret(m *wire.ConnectionUpdateSecret) error {
+	if len(c.secrets) == pendingSecretsMax {
+		return &wire.Error{Code: wire.ResourceError, ID: m.ID(),
+			Text: fmt.Sprintf("more than %d updates of the secret are pending", pendingSecretsMax)}
+	}
+	c.secrets = append(c.secrets, string(m.Secret))
+	if len(c.secrets) == 1 {
+		c.checkNextSecret()
+	}
+	return nil
+}
+
+// checkNextSecret responds to the oldest pending update. A refused secret closes the connection.
+func (c *conn) checkNextSecret() {
+	c.UpdateSecret(c.secrets[0], func(err error) {
 		if err != nil {
 			c.broken(model.AsReply(withID(err, wire.IDConnectionUpdateSecret)))
 			return
 		}
 		c.send(0, &wire.ConnectionUpdateSecretOk{})
+		if c.secrets = slices.Delete(c.secrets, 0, 1); len(c.secrets) > 0 && c.stage == running {
+			c.checkNextSecret()
+		}
 	})
 }
