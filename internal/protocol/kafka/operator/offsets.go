@@ -41,8 +41,11 @@ func (m *Monitor) SetOffsets(ctx context.Context, name string, positions []monit
 	if err != nil {
 		return err
 	}
-	if described.Groups[0].ErrorCode == errcode.None || ofShareGroup(positions) {
+	switch code := described.Groups[0].ErrorCode; {
+	case code == errcode.None || ofShareGroup(positions):
 		return m.setStartOffsets(ctx, name, positions)
+	case code != errcode.GroupIDNotFound: // the response to a commit without partitions could not report this error
+		return groupError(opSet, name, code)
 	}
 	return m.commit(ctx, opSet, name, positions)
 }
