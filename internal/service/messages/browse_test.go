@@ -267,6 +267,17 @@ func TestErrorsNameTheTopicInsteadOfItsStream(t *testing.T) {
 	}
 }
 
+func TestErrorNamesTheOfflinePartition(t *testing.T) {
+	s := newShop(t)
+	s.define("kafka/clicks/0", nil)
+	s.publish(s.define("kafka/clicks/1", nil), core.Record{Stamp: 1, Value: []byte("x")})
+	s.Fail(func(verb, name string) error { return &core.Error{Op: verb, Name: name, Kind: core.NoLeader} })
+	_, err := s.browser.Browse(t.Context(), s.target("kafka/clicks/"), Want{Partition: 1, Max: 9})
+	if want := `partition 1 of "clicks": no leader`; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want an error with %s", err, want)
+	}
+}
+
 func TestWhatIsNoTextStandsInBase64AndLongBodiesAreCut(t *testing.T) {
 	long := strings.Repeat("é", bodyShownMax/2+1)
 	for _, c := range []struct {

@@ -2,6 +2,7 @@ package messages
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -47,12 +48,18 @@ func (br *Browser) Find(ctx context.Context, f core.Find) (core.Offset, error) {
 	return found.Offset, err
 }
 
-// nameTarget replaces the internal name of one of t's streams in an error with the name of the queue or topic.
+// nameTarget replaces the internal name of one of t's streams in an error with the queue, or the topic and partition.
 func nameTarget(err *error, t *bulk.Target) {
 	e, ok := (*err).(*core.Error)
-	if ok && slices.ContainsFunc(t.Streams, func(st *core.Stream) bool { return st != nil && st.Name == e.Name }) {
+	if !ok {
+		return
+	}
+	if i := slices.IndexFunc(t.Streams, func(st *core.Stream) bool { return st != nil && st.Name == e.Name }); i >= 0 {
 		renamed := *e
 		renamed.Name = t.Name
+		if len(t.Streams) > 1 {
+			renamed.Op = fmt.Sprintf("%s partition %d of", e.Op, i)
+		}
 		*err = &renamed
 	}
 }
