@@ -14,6 +14,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	kafka "trine/internal/protocol/kafka/interop"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
 	"trine/internal/service/monitor"
 	"trine/internal/util/english"
@@ -73,14 +74,16 @@ func (c *commands) one(name string) (*monitor.Group, error) {
 	}
 	found := slices.DeleteFunc(all, func(g monitor.Group) bool { return g.Name != name })
 	if len(missing) > 0 && c.protocol != string(rocketmq.Name) { // every node knows all RocketMQ groups
-		if len(found) == 0 {
+		if len(found) > 0 {
+			term.Warn("the list of groups may be incomplete: no response from %s", english.Nodes(missing))
+		} else if !c.kafkaGroupAbsent(name) {
 			return nil, fmt.Errorf("cannot determine whether group %q exists: no response from %s; run trine status", name, english.Nodes(missing))
 		}
-		term.Warn("the list of groups may be incomplete: no response from %s", english.Nodes(missing))
 	}
 	switch len(found) {
 	case 0:
-		if all, err = c.find("", "name"); err != nil {
+		q.Del("name")
+		if all, _, _, err = remote.Pages[monitor.Group](&c.Client, "groups", q, 0); err != nil {
 			return nil, err
 		}
 		known := make([]string, len(all))
@@ -92,6 +95,12 @@ func (c *commands) one(name string) (*monitor.Group, error) {
 		return &found[0], nil
 	}
 	return nil, fmt.Errorf("group %q exists in both Kafka and RocketMQ; select one with --protocol", name)
+}
+
+// kafkaGroupAbsent reports whether the node confirms that a Kafka group does not exist. It asks the group's coordinator.
+func (c *commands) kafkaGroupAbsent(name string) bool {
+	g := monitor.Group{Protocol: kafka.Name, Name: name}
+	return remote.NotFound(c.Call(http.MethodGet, "group", about(&g), nil, &g))
 }
 
 func about(g *monitor.Group) url.Values {

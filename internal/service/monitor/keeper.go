@@ -42,12 +42,12 @@ func (s *Survey) keeper(p sharing.Protocol) (Keeper, error) {
 
 // Group gives one group with its members and partitions.
 func (s *Survey) Group(ctx context.Context, p sharing.Protocol, name string) (*Group, error) {
-	if _, err := s.keeper(p); err != nil {
+	k, err := s.keeper(p)
+	if err != nil {
 		return nil, err
 	}
 	var all List[Group]
 	for _, ask := range []func(context.Context) (List[Group], error){s.Groups, s.GroupsNow} {
-		var err error
 		if all, err = ask(ctx); err != nil {
 			return nil, err
 		}
@@ -57,11 +57,22 @@ func (s *Survey) Group(ctx context.Context, p sharing.Protocol, name string) (*G
 			}
 		}
 	}
-	if len(all.Silent) > 0 {
+	if len(all.Silent) > 0 && !s.knownAbsent(ctx, k, name) {
 		return nil, &core.Error{Op: "find group", Name: name, Kind: core.Unavailable,
 			Detail: fmt.Sprintf("no response from %s, which may host the group's coordinator", english.Nodes(all.Silent))}
 	}
 	return nil, &core.Error{Op: "find group", Name: name, Kind: core.NotExist}
+}
+
+// knownAbsent reports whether the nodes that respond can confirm that a group does not exist. It creates nothing.
+func (s *Survey) knownAbsent(ctx context.Context, k Keeper, name string) bool {
+	if r, ok := k.(Restorer); ok {
+		if prepared, err := r.Prepared(ctx); !prepared {
+			return err == nil
+		}
+	}
+	groups, err := s.currentGroups(ctx, k, name)
+	return err == nil && !slices.ContainsFunc(groups, func(g Group) bool { return g.Protocol == k.Protocol() && g.Name == name })
 }
 
 // Reset is the request to set a consumer group's offsets.

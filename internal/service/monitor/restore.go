@@ -17,6 +17,8 @@ type Restorer interface {
 	Keeper
 	// Prepare has the cluster keep groups, if it does not yet.
 	Prepare(ctx context.Context) error
+	// Prepared reports whether the cluster keeps groups. If it does not, no group exists.
+	Prepared(ctx context.Context) (bool, error)
 	// RestoreOffsets is SetOffsets whatever members the group has.
 	RestoreOffsets(ctx context.Context, group string, at []Progress) error
 }

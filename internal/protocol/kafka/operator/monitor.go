@@ -73,12 +73,18 @@ func (m *Monitor) Places(topic string) (all []monitor.Progress) {
 	return all
 }
 
+// Prepared reports whether the offsets topic exists.
+func (m *Monitor) Prepared(ctx context.Context) (bool, error) {
+	if m.cfg.Topics.Exists(topics.ConsumerOffsets) {
+		return true, nil
+	}
+	err := front.AwaitDone(ctx, m.cfg.Node.Cluster().Sync)
+	return m.cfg.Topics.Exists(topics.ConsumerOffsets), err
+}
+
 // Prepare creates the offsets topic unless it exists.
 func (m *Monitor) Prepare(ctx context.Context) error {
-	if m.cfg.Topics.Exists(topics.ConsumerOffsets) {
-		return nil
-	}
-	if err := front.AwaitDone(ctx, m.cfg.Node.Cluster().Sync); err != nil {
+	if exists, err := m.Prepared(ctx); exists || err != nil {
 		return err
 	}
 	return front.AwaitDone(ctx, func(done func(error)) { m.cfg.Topics.CreateInternal(topics.ConsumerOffsets, done) })
