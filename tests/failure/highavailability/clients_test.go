@@ -40,8 +40,8 @@ var targets = []target{
 	{outage.StreamJava, 2*5 + 3, 2*5 + 3},
 }
 
-// afterAbandonment replaces its client's target if that client's log shows that it did not cancel the requests of a
-// broken connection. They then remain pending until they time out, which the broker cannot prevent.
+// afterAbandonment applies to producers or consumers that are found to have requests pending on a closed connection.
+// These requests wait for their timeout, which the broker cannot prevent.
 var afterAbandonment = target{outage.RocketMQJava5, 6, 30 + 3}
 
 const (
@@ -96,14 +96,15 @@ func (c *clients) checkTargets(event string, began time.Time) (longest float64) 
 	if err := c.load.AwaitFlowing(c.t.Context(), recoveryTimeout); err != nil {
 		c.t.Errorf("%s: %v", event, err)
 	}
-	abandoned := c.awaitAbandonedRequests(began)
+	targets := slices.Clone(c.targets)
+	for i := range targets {
+		if targets[i].client == afterAbandonment.client {
+			c.allowForAbandonment(&targets[i], event, began)
+		}
+	}
 	results := nodes.Must(c.load.Interruptions(began, time.Now()))(c.t)
 	var table strings.Builder
-	for _, target := range c.targets {
-		if target.client == afterAbandonment.client && abandoned {
-			c.t.Logf("%s: %s did not cancel the requests of a broken connection", event, target.client.Name)
-			target = afterAbandonment
-		}
+	for _, target := range targets {
 		r := results[target.client]
 		producer, consumer := r.Producer.Seconds(), r.Consumer.Seconds()
 		longest = max(longest, producer, consumer)
@@ -122,19 +123,19 @@ func (c *clients) checkTargets(event string, began time.Time) (longest float64) 
 	return longest
 }
 
-// awaitAbandonedRequests reports whether afterAbandonment applies to an event. If so, it waits until its limit is exceeded,
-// so that a longer pause fails this event. One queue can pause while its flow continues.
-func (c *clients) awaitAbandonedRequests(began time.Time) bool {
-	if !slices.ContainsFunc(c.targets, func(t target) bool { return t.client == afterAbandonment.client }) {
-		return false
+// allowForAbandonment raises a target where afterAbandonment applies to an event. It then waits until the new limit has
+// passed, because one queue can pause while its flow continues, and that pause must count for this event.
+func (c *clients) allowForAbandonment(t *target, event string, began time.Time) {
+	allow := func(role string, found time.Time, target *float64, seconds float64) {
+		if found.After(began) {
+			c.t.Logf("%s: a %s of %s did not cancel the requests of a closed connection", event, role, t.client.Name)
+			*target = seconds
+			time.Sleep(time.Until(found.Add(time.Duration(seconds+slack) * time.Second)))
+		}
 	}
-	last := nodes.Must(c.load.LastAbandonedRocketMQConnection())(c.t)
-	if !last.After(began) {
-		return false
-	}
-	limit := time.Duration(afterAbandonment.consumer+slack) * time.Second
-	time.Sleep(time.Until(last.Add(limit + 2*time.Second)))
-	return true
+	last := nodes.Must(c.load.Abandonment(t.client))(c.t)
+	allow("producer", last.Producer, &t.producer, afterAbandonment.producer)
+	allow("consumer", last.Consumer, &t.consumer, afterAbandonment.consumer)
 }
 
 // checkDelivery ends the load, and accounts for every message.

@@ -12,5 +12,7 @@
 //
 //	event UNIX_MILLISECONDS FLOW sent|acked|failed|received NUMBER DETAIL
 //
+// The probe of RocketMQ's Java client 5 also logs the event "abandoned"; see [Load.Abandonment].
+//
 // history.go computes the interruptions, and the lost and reordered messages, from these events.
 package outage

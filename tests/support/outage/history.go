@@ -26,9 +26,22 @@ type history struct {
 	messages  map[int]*message
 	last      int // the highest number that was sent
 	delivered int
+	abandoned Abandonment
 }
 
+// Abandonment has the last times at which a client's producers and consumers were found to have requests pending on a
+// closed connection. A time is zero if that has not happened.
+type Abandonment struct{ Producer, Consumer time.Time }
+
 func (h *history) record(at time.Time, event string, number int, detail string) {
+	if event == "abandoned" {
+		if detail == "producer" {
+			h.abandoned.Producer = at
+		} else {
+			h.abandoned.Consumer = at
+		}
+		return
+	}
 	if h.messages == nil {
 		h.messages = map[int]*message{}
 	}

@@ -135,13 +135,8 @@ func (l *Load) start(ctx context.Context, s *cluster, classes string, machine in
 
 func (l *Load) pauseFile() string { return filepath.Join(l.dir, "pause") }
 
-// home returns the home directory of the process that runs the probes of a runtime.
-func (l *Load) home(runtime string) string {
-	return filepath.Join(l.dir, strings.ReplaceAll(runtime, "/", "-"))
-}
-
 func (l *Load) newProcess(repository, classes, runtime string) *launch.Process {
-	home := l.home(runtime)
+	home := filepath.Join(l.dir, strings.ReplaceAll(runtime, "/", "-"))
 	p := &launch.Process{Name: "probe " + runtime, Log: home + ".log"}
 	if runtime == "python" {
 		p.Program, p.Args = installed("venv/bin/python"), []string{filepath.Join(repository, "tests/support/outage/probes/probe.py"), l.pauseFile()}
@@ -243,6 +238,22 @@ func (l *Load) Interruptions(fault, end time.Time) (map[*Client]Interruption, er
 		results[c] = worst
 	}
 	return results, err
+}
+
+// Abandonment returns when a client last failed to cancel the requests of a closed connection. Only the probe of
+// [RocketMQJava5] reports that.
+func (l *Load) Abandonment(c *Client) (last Abandonment, err error) {
+	err = l.readEvents()
+	for _, flow := range c.flows {
+		at := l.flows[l.prefix+flow].abandoned
+		if at.Producer.After(last.Producer) {
+			last.Producer = at.Producer
+		}
+		if at.Consumer.After(last.Consumer) {
+			last.Consumer = at.Consumer
+		}
+	}
+	return last, err
 }
 
 // Finish stops the producers, and waits until all messages are answered and delivered, but at most for the timeout.

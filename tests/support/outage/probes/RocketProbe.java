@@ -45,6 +45,10 @@ final class RocketProbe extends Probe {
         }
         consumer.start();
         addOtherNameServers(consumer);
+        if (flow.contains("rocket5")) {
+            RocketRequests.watch(producer, () -> report("abandoned", 0, "producer"));
+            RocketRequests.watch(consumer, () -> report("abandoned", 0, "consumer"));
+        }
     }
 
     /** Retries, because the first request can time out while a busy machine loads the client's classes. */
