@@ -71,6 +71,7 @@ func followCluster(file string) error {
 	defer watching.Wait()
 	old := &oldWorkers{master: f.master, log: f.log}
 	watching.Go(func() { old.watch(ctx) })
+	watching.Go(func() { (&machines{master: f.master, log: f.log}).watch(ctx) })
 	for last := "starting"; ctx.Err() == nil; _ = ctxtime.Sleep(ctx, followInterval) {
 		err := f.update(ctx)
 		switch {

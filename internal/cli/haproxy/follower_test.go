@@ -35,6 +35,8 @@ type followed struct {
 	t      *testing.T
 	nodes  []admin.NodeListeners
 	status [4]atomic.Int32 // of the probes, by node ID
+	probed [4]net.Listener
+	delay  atomic.Pointer[func(*http.Request)] // called before node 2 answers a probe
 }
 
 func (f *followed) addNode() {
@@ -47,7 +49,13 @@ func (f *followed) addNode() {
 		return l
 	}
 	go echo(listen(":9092"))
-	go http.Serve(listen(":15672"), http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(f.status[id].Load())) }))
+	f.probed[id] = listen(":15672")
+	go http.Serve(f.probed[id], http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if delay := f.delay.Load(); delay != nil && id == 2 {
+			(*delay)(r)
+		}
+		w.WriteHeader(int(f.status[id].Load()))
+	}))
 	settings.Listeners = []admin.Listener{{Name: "kafka", Address: host + ":9092", Host: host}, {Name: "http", Address: host + ":15672", Host: host}}
 	f.status[id].Store(http.StatusOK)
 	f.nodes = append(f.nodes, admin.NodeListeners{Node: id, Settings: settings, Addresses: map[string]string{"load-balancer": balancer,
@@ -117,7 +125,7 @@ func roundTrip(conn net.Conn) error {
 func (f *followed) awaitState(server string, want bool) {
 	f.t.Helper()
 	eventually(f.t, func() error {
-		states, err := f.master.serverStates(nodes.Must(f.master.processes())(f.t).current)
+		states, err := f.master.serverStates("@1", "")
 		if err == nil && states[server] != want {
 			err = fmt.Errorf("the states are %v", states)
 		}
@@ -163,6 +171,40 @@ func TestConnectionsFromBeforeAReloadLeaveAFailedNode(t *testing.T) {
 		}
 	}
 	nodes.Check(t, roundTrip(healthy))
+}
+
+func TestPendingProbeDoesNotHideAFailedMachine(t *testing.T) {
+	f := startFollowed(t)
+	healthy, failing := f.connect(1), f.connect(2)
+	go (&machines{master: f.master, log: f.log}).watch(t.Context())
+
+	f.delay.Store(new(func(*http.Request) { time.Sleep(1200 * time.Millisecond) }))
+	time.Sleep(4 * time.Second)
+	if err := roundTrip(failing); err != nil {
+		t.Fatalf("a node that answers slowly has lost its connection: %v", err)
+	}
+
+	pending := make(chan context.Context, 1)
+	f.delay.Store(new(func(r *http.Request) {
+		if r.URL.Path == "/readyz" {
+			pending <- r.Context()
+			<-r.Context().Done() // until HAProxy gives up
+		}
+	}))
+	probe := <-pending
+	nodes.Check(t, f.probed[2].Close())
+	if _, err := failing.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("the connection to the failed node is still open: %v", err)
+	}
+	if probe.Err() != nil {
+		t.Error("the connection was closed only after the pending probe had timed out")
+	}
+	nodes.Check(t, roundTrip(healthy))
+
+	returned := nodes.Must(net.Listen("tcp", f.probed[2].Addr().String()))(t)
+	defer returned.Close()
+	go http.Serve(returned, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	f.connect(2)
 }
 
 func TestFailedNodeCausesNoReload(t *testing.T) {

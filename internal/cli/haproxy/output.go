@@ -67,11 +67,14 @@ func (p *plan) String() string {
 	if p.container {
 		b.WriteString(resolversSection)
 	}
-	for _, c := range []check{ready, mqtt, live} {
+	for _, c := range checks {
 		uses := func(s server) bool { return s.check == c }
 		if slices.ContainsFunc(p.frontends, func(f frontend) bool { return slices.ContainsFunc(f.servers, uses) }) {
 			p.writeCheck(&b, c)
 		}
+	}
+	if p.followed {
+		p.writeReachable(&b)
 	}
 	for _, f := range p.frontends {
 		p.writeFrontend(&b, f)
@@ -90,6 +93,15 @@ func (p *plan) writeCheck(b *strings.Builder, c check) {
 			b.WriteString(" check-ssl verify none")
 		}
 		b.WriteString("\n")
+	}
+}
+
+// writeReachable writes the backend whose results the follower reads. See machines.
+func (p *plan) writeReachable(b *strings.Builder) {
+	fmt.Fprintf(b, "\n# The service trine-haproxy marks a node as down as soon as this check fails.\nbackend %s\n", reachableBackend)
+	b.WriteString("    option tcp-check\n    tcp-check connect\n    default-server check inter 300ms fastinter 100ms fall 2 rise 1\n")
+	for _, n := range p.nodes {
+		fmt.Fprintf(b, "    server %s %s\n", nodeName(n.Node), n.probe)
 	}
 }
 

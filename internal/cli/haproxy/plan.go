@@ -34,6 +34,8 @@ var (
 	ready = check{"ready", "/readyz?drained=ok&stopping=404"}
 	mqtt  = check{"ready-for-mqtt", "/readyz?stopping=404"} // a drained node refuses only MQTT clients
 	live  = check{"live", "/livez"}
+
+	checks = []check{ready, mqtt, live}
 )
 
 // node is a member of the cluster as HAProxy sees it.

@@ -38,8 +38,9 @@ func (s serverStates) usable(backend, server string) bool {
 	return s[ready.name+"/"+strings.TrimSuffix(server, "-"+live.name)]
 }
 
-func (m master) serverStates(worker string) (serverStates, error) {
-	response, err := m.ask("@!" + worker + " show servers state")
+// serverStates returns the states in one backend, or in all if only is empty. worker is "@!PID" or "@1".
+func (m master) serverStates(worker, only string) (serverStates, error) {
+	response, err := m.ask(worker + " show servers state " + only)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +116,7 @@ func (o *oldWorkers) update(p processes, now time.Time) {
 	if len(p.old) == 0 || p.current == "" || now.Sub(o.since) < settleTime {
 		return
 	}
-	states, err := o.master.serverStates(p.current)
+	states, err := o.master.serverStates("@!"+p.current, "")
 	if err != nil {
 		return
 	}
