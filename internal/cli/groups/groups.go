@@ -14,6 +14,7 @@ import (
 
 	"trine/internal/cli/remote"
 	"trine/internal/cli/term"
+	"trine/internal/core"
 	kafka "trine/internal/protocol/kafka/interop"
 	rocketmq "trine/internal/protocol/rocketmq/interop"
 	"trine/internal/service/monitor"
@@ -73,11 +74,13 @@ func (c *commands) one(name string) (*monitor.Group, error) {
 		return nil, err
 	}
 	found := slices.DeleteFunc(all, func(g monitor.Group) bool { return g.Name != name })
-	if len(missing) > 0 && c.protocol != string(rocketmq.Name) { // every node knows all RocketMQ groups
-		if len(found) > 0 {
+	if c.protocol != string(rocketmq.Name) { // every node knows all RocketMQ groups
+		if len(found) == 0 {
+			if found, err = c.askCoordinator(name, missing); err != nil {
+				return nil, err
+			}
+		} else if len(missing) > 0 {
 			term.Warn("the list of groups may be incomplete: no response from %s", english.Nodes(missing))
-		} else if !c.kafkaGroupAbsent(name) {
-			return nil, fmt.Errorf("cannot determine whether group %q exists: no response from %s; run trine status", name, english.Nodes(missing))
 		}
 	}
 	switch len(found) {
@@ -97,10 +100,22 @@ func (c *commands) one(name string) (*monitor.Group, error) {
 	return nil, fmt.Errorf("group %q exists in both Kafka and RocketMQ; select one with --protocol", name)
 }
 
-// kafkaGroupAbsent reports whether the node confirms that a Kafka group does not exist. It asks the group's coordinator.
-func (c *commands) kafkaGroupAbsent(name string) bool {
+// askCoordinator returns a Kafka group that was not listed, if it exists. The list lacks the groups of the silent nodes,
+// and those of a coordinator that is loading.
+func (c *commands) askCoordinator(name string, silent []core.NodeID) ([]monitor.Group, error) {
 	g := monitor.Group{Protocol: kafka.Name, Name: name}
-	return remote.NotFound(c.Call(http.MethodGet, "group", about(&g), nil, &g))
+	err := c.Call(http.MethodGet, "group", about(&g), nil, &g)
+	switch {
+	case err == nil:
+		return []monitor.Group{g}, nil
+	case remote.NotFound(err):
+		return nil, nil
+	case len(silent) > 0:
+		return nil, fmt.Errorf("cannot determine whether group %q exists: no response from %s; run trine status", name, english.Nodes(silent))
+	case remote.Status(err) == http.StatusBadRequest: // the node does not serve Kafka
+		return nil, nil
+	}
+	return nil, err
 }
 
 func about(g *monitor.Group) url.Values {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"trine/internal/core"
+	"trine/internal/front/interop/sharing"
 	"trine/internal/service/bulk"
 	"trine/internal/service/messages"
 )
@@ -43,44 +44,61 @@ type OffsetResolver interface {
 
 // idleGroup returns the current state of a group, which is empty if the group is new. It refuses a group that has members.
 func (s *Survey) idleGroup(ctx context.Context, k Keeper, name string) (*Group, error) {
-	groups, err := s.currentGroups(ctx, k, name)
-	if err != nil {
-		return nil, err
-	}
-	i := slices.IndexFunc(groups, func(g Group) bool { return g.Protocol == k.Protocol() && g.Name == name })
-	if i < 0 {
-		return &Group{}, nil
-	}
-	if groups[i].Type == "share" {
-		return nil, &core.Error{Op: "consume as group", Name: name, Kind: core.Invalid,
-			Detail: "it is a share group, which has no committed offsets; use another group"}
-	}
-	if n := groups[i].MemberCount; n > 0 {
-		return nil, &core.Error{Op: "consume as group", Name: name, Kind: core.Conflict,
-			Detail: fmt.Sprintf("the group has active members (%d); stop them first, or use another group", n)}
-	}
-	return &groups[i], nil
-}
-
-// currentGroups returns a list that contains the named group if it exists.
-func (s *Survey) currentGroups(ctx context.Context, k Keeper, name string) ([]Group, error) {
-	if knownEverywhere(k) {
-		return k.Groups(ctx)
-	}
 	if r, ok := k.(Restorer); ok {
 		if err := r.Prepare(ctx); err != nil {
 			return nil, err
 		}
 	}
-	// A coordinator that is still loading lists no groups, but it refuses this empty commit.
-	if err := s.change(ctx, k, name, change{at: []Progress{}}); err != nil {
+	g, err := s.coordinatedGroup(ctx, k, name)
+	if err != nil {
+		return nil, err
+	}
+	if g == nil {
+		return &Group{}, nil
+	}
+	if g.Type == "share" {
+		return nil, &core.Error{Op: "consume as group", Name: name, Kind: core.Invalid,
+			Detail: "it is a share group, which has no committed offsets; use another group"}
+	}
+	if n := g.MemberCount; n > 0 {
+		return nil, &core.Error{Op: "consume as group", Name: name, Kind: core.Conflict,
+			Detail: fmt.Sprintf("the group has active members (%d); stop them first, or use another group", n)}
+	}
+	return g, nil
+}
+
+// coordinatedGroup returns the current state of a group, or nil if its coordinator confirms that it does not exist.
+func (s *Survey) coordinatedGroup(ctx context.Context, k Keeper, name string) (*Group, error) {
+	if knownEverywhere(k) {
+		groups, err := k.Groups(ctx)
+		return findGroup(groups, k.Protocol(), name), err
+	}
+	// A coordinator that is loading or was replaced lists no groups, but it refuses an empty commit. So the list is
+	// conclusive if the same coordinator accepts such a commit before and after it.
+	probe := func() error { return s.change(ctx, k, name, change{at: []Progress{}}) }
+	homes := k.Homes(name)
+	if err := probe(); err != nil {
 		return nil, err
 	}
 	all, err := s.GroupsNow(ctx)
-	if err == nil && slices.ContainsFunc(k.Homes(name), func(n core.NodeID) bool { return slices.Contains(all.Silent, n) }) {
-		err = &core.Error{Op: "find group", Name: name, Kind: core.Unavailable, Detail: "no response from its coordinator"}
+	if g := findGroup(all.Items, k.Protocol(), name); g != nil || err != nil {
+		return g, err
 	}
-	return all.Items, err
+	if err := probe(); err != nil {
+		return nil, err
+	}
+	silent := slices.ContainsFunc(homes, func(n core.NodeID) bool { return slices.Contains(all.Silent, n) })
+	if silent || !slices.Equal(homes, k.Homes(name)) {
+		return nil, &core.Error{Op: "find group", Name: name, Kind: core.Unavailable, Detail: "no response from its coordinator"}
+	}
+	return nil, nil
+}
+
+func findGroup(groups []Group, p sharing.Protocol, name string) *Group {
+	if i := slices.IndexFunc(groups, func(g Group) bool { return g.key() == groupKey{p, name} }); i >= 0 {
+		return &groups[i]
+	}
+	return nil
 }
 
 func knownEverywhere(k Keeper) bool {

@@ -51,28 +51,32 @@ func (s *Survey) Group(ctx context.Context, p sharing.Protocol, name string) (*G
 		if all, err = ask(ctx); err != nil {
 			return nil, err
 		}
-		for i := range all.Items {
-			if g := &all.Items[i]; g.Protocol == p && g.Name == name {
-				return g, nil
-			}
+		if g := findGroup(all.Items, p, name); g != nil {
+			return g, nil
 		}
 	}
-	if len(all.Silent) > 0 && !s.knownAbsent(ctx, k, name) {
+	g, err := s.confirmGroup(ctx, k, name)
+	standby := core.KindOf(err) == core.NotWritable // it has no coordinators, so its complete list is conclusive
+	switch {
+	case g != nil:
+		return g, nil
+	case err == nil, standby && len(all.Silent) == 0:
+		return nil, &core.Error{Op: "find group", Name: name, Kind: core.NotExist}
+	case len(all.Silent) > 0:
 		return nil, &core.Error{Op: "find group", Name: name, Kind: core.Unavailable,
 			Detail: fmt.Sprintf("no response from %s, which may host the group's coordinator", english.Nodes(all.Silent))}
 	}
-	return nil, &core.Error{Op: "find group", Name: name, Kind: core.NotExist}
+	return nil, &core.Error{Op: "find group", Name: name, Kind: core.Unavailable, Detail: "its coordinator is not available; retry shortly"}
 }
 
-// knownAbsent reports whether the nodes that respond can confirm that a group does not exist. It creates nothing.
-func (s *Survey) knownAbsent(ctx context.Context, k Keeper, name string) bool {
+// confirmGroup is like coordinatedGroup, but does not prepare the cluster for groups.
+func (s *Survey) confirmGroup(ctx context.Context, k Keeper, name string) (*Group, error) {
 	if r, ok := k.(Restorer); ok {
 		if prepared, err := r.Prepared(ctx); !prepared {
-			return err == nil
+			return nil, err
 		}
 	}
-	groups, err := s.currentGroups(ctx, k, name)
-	return err == nil && !slices.ContainsFunc(groups, func(g Group) bool { return g.Protocol == k.Protocol() && g.Name == name })
+	return s.coordinatedGroup(ctx, k, name)
 }
 
 // Reset is the request to set a consumer group's offsets.
