@@ -93,7 +93,7 @@ func startFollowed(t *testing.T) *followed {
 	if err := f.update(t.Context()); err == nil || !strings.Contains(err.Error(), "HAProxy is not running") {
 		t.Fatalf("got %v before HAProxy has started", err)
 	}
-	p := nodes.Must(nodes.StartOther(dir+"/log", f.program, "-W", "-db", "-f", f.file, "-S", string(f.master)))(t)
+	p := nodes.Must(nodes.StartOther(dir+"/log", f.program, "-W", "-db", "-dW", "-f", f.file, "-S", string(f.master)))(t)
 	t.Cleanup(p.Stop)
 	eventually(t, func() error { return f.update(t.Context()) })
 	return f

@@ -73,11 +73,11 @@ func (p *plan) String() string {
 			p.writeCheck(&b, c)
 		}
 	}
-	if p.followed {
-		p.writeReachable(&b)
-	}
 	for _, f := range p.frontends {
 		p.writeFrontend(&b, f)
+	}
+	if p.followed {
+		p.writeReachable(&b)
 	}
 	return b.String()
 }
@@ -96,10 +96,20 @@ func (p *plan) writeCheck(b *strings.Builder, c check) {
 	}
 }
 
-// writeReachable writes the backend whose results the follower reads. See machines.
+const reachableSection = `
+# The service trine-haproxy marks a node as down as soon as its machine accepts no connections.
+defaults
+    mode tcp
+    timeout connect 500ms
+    timeout server 2s
+
+backend ` + reachableBackend + `
+    default-server check inter 300ms fastinter 100ms fall 2 rise 1
+`
+
+// writeReachable writes the backend that machines reads. It must come last, because it replaces the defaults.
 func (p *plan) writeReachable(b *strings.Builder) {
-	fmt.Fprintf(b, "\n# The service trine-haproxy marks a node as down as soon as this check fails.\nbackend %s\n", reachableBackend)
-	b.WriteString("    option tcp-check\n    tcp-check connect\n    default-server check inter 300ms fastinter 100ms fall 2 rise 1\n")
+	b.WriteString(reachableSection)
 	for _, n := range p.nodes {
 		fmt.Fprintf(b, "    server %s %s\n", nodeName(n.Node), n.probe)
 	}
