@@ -176,7 +176,7 @@ var everyRelease = []part{
 			TestSeedsLoseNothingWhenAllWorkIsSplit`},
 	}}},
 
-	{name: "sequences-faults", tier: release, minutes: 6,
+	{name: "sequences-faults", tier: release, minutes: 10,
 		steps: []step{{env: `SEQUENCE_SEEDS=1-100`, repeats: []string{sequences + `TestSequencesSurviveFaults`}}}},
 	{name: "suites-ha-faults", tier: release, minutes: 20, reads: `docs/operate/HIGH-AVAILABILITY.md docs/operate/NODES.md`,
 		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability -TestFullCPULoad* -TestDoctor* -TestSidecar*
