@@ -292,8 +292,9 @@ func TestCleanerReportsLowSpaceAndBeginsRuns(t *testing.T) {
 func TestRetentionAndLowSpaceReportsDoNotWaitForTheCleaner(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		m := mustStart(t, setup{id: 1})
-		m.disk.cleaning.Add(1)
-		defer m.disk.cleaning.Done()
+		finished := make(chan struct{})
+		defer close(finished)
+		m.disk.cleaning.Store(&finished)
 		pass(2 * cleanEvery)
 		m.disk.low.Store(true)
 		m.disk.enforced.Store(0)

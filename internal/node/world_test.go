@@ -118,8 +118,8 @@ type fakeDisk struct {
 	rests  atomic.Int32
 	low    atomic.Bool
 
-	enforced atomic.Int32   // calls of EnforceOverdue
-	cleaning sync.WaitGroup // Clean waits for it
+	enforced atomic.Int32                  // calls of EnforceOverdue
+	cleaning atomic.Pointer[chan struct{}] // if set, Clean waits until it is closed
 
 	mu      sync.Mutex
 	calls   []string
@@ -210,7 +210,12 @@ func (d *fakeDisk) Mark(version int) error {
 func (d *fakeDisk) MarkUndecodable(s core.StreamID, at core.Offset, _ error) bool {
 	return d.record("undecodable", s, at) != nil
 }
-func (d *fakeDisk) Clean(core.Stamp, int64) error   { d.cleaning.Wait(); return d.record("clean") }
+func (d *fakeDisk) Clean(core.Stamp, int64) error {
+	if finished := d.cleaning.Load(); finished != nil {
+		<-*finished
+	}
+	return d.record("clean")
+}
 func (d *fakeDisk) EnforceOverdue(core.Stamp) error { d.enforced.Add(1); return nil }
 func (d *fakeDisk) MarkRegistered() error           { return d.record("told") }
 func (d *fakeDisk) ReplaceDiskID(core.DiskID) error { return d.record("forget") }
