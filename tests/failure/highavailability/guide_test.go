@@ -161,8 +161,10 @@ func TestClientsSurviveTheDeathOfEachMachine(t *testing.T) {
 
 func TestIdleConsumersResumeWhenTheAddressMoves(t *testing.T) {
 	c := start(t)
-	c.killWithIdleConsumers(c.addressOwner())
+	first := c.addressOwner()
+	c.killWithIdleConsumers(first)
 	c.checkDelivery()
+	c.checkBurstIsShared(1 + 2 + 3 - first - c.addressOwner()) // the remaining machine
 }
 
 // A disconnected owner keeps the address. When its network returns, it has to give the address up.
