@@ -207,6 +207,27 @@ func TestPendingProbeDoesNotHideAFailedMachine(t *testing.T) {
 	f.connect(2)
 }
 
+func TestFailedPollDoesNotHideAFailedMachine(t *testing.T) {
+	f := startFollowed(t)
+	failing := f.connect(2)
+	m := &machines{master: f.master, log: f.log}
+	nodes.Check(t, m.update())
+	m.master += ".missing"
+	if m.update() == nil {
+		t.Fatal("the poll of a missing socket succeeded")
+	}
+	m.master = f.master
+
+	// The node keeps its ready state, so only the follower can close the connection.
+	nodes.Must(f.master.ask("@1 disable health ready/node2"))(t)
+	nodes.Check(t, f.probed[2].Close())
+	f.awaitState(reachableBackend+"/node2", false)
+	nodes.Check(t, m.update())
+	if err := roundTrip(failing); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Fatalf("the connection to the failed node is still open: %v", err)
+	}
+}
+
 func TestFailedNodeCausesNoReload(t *testing.T) {
 	f := startFollowed(t)
 	f.nodes[1].Settings.Listeners = append(f.nodes[1].Settings.Listeners, admin.Listener{Name: "amqps", Address: "127.0.46.2:5671", Host: "127.0.46.2"})

@@ -38,10 +38,11 @@ func (m *machines) watch(ctx context.Context) {
 func (m *machines) update() error {
 	const currentWorker = "@1"
 	states, err := m.master.serverStates(currentWorker, reachableBackend)
-	last := m.last
-	m.last = states
+	if err != nil {
+		return err
+	}
 	for server, up := range states {
-		if up || !last[server] {
+		if up || !m.last[server] {
 			continue
 		}
 		node := strings.TrimPrefix(server, reachableBackend+"/")
@@ -54,5 +55,6 @@ func (m *machines) update() error {
 		}
 		m.log.Info("node accepts no connections; marked it as down", "server", node)
 	}
-	return err
+	m.last = states // only now, so that a change is not lost if a request fails
+	return nil
 }
