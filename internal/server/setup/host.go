@@ -70,6 +70,12 @@ func thisHost(planned func(string) ([]admin.NodeListeners, error)) (*host, error
 	return h, nil
 }
 
+// inUserNamespace reports whether root lacks some privileges because its user IDs are mapped, as in a container.
+func (h *host) inUserNamespace() (bool, error) {
+	mapping, err := h.read("/proc/self/uid_map") // missing if the kernel has no user namespaces
+	return mapping != "" && !slices.Equal(strings.Fields(mapping), []string{"0", "0", "4294967295"}), err
+}
+
 func localAddresses() (all []localAddress, err error) {
 	devices, err := net.Interfaces()
 	if err != nil {

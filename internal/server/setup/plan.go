@@ -98,6 +98,9 @@ func (p *plan) addFiles() error {
 		return err
 	}
 	if p.balanced() {
+		if p.UserNamespace, err = p.host.inUserNamespace(); err != nil {
+			return err
+		}
 		if p.heard, err = p.host.survey(p.Machine); err != nil {
 			return fmt.Errorf("check whether %s is in use on %s: %w", p.Floating, p.Interface, err)
 		}

@@ -53,6 +53,17 @@ func TestWithoutAnAddressOnlyTheNodeIsSetUp(t *testing.T) {
 	}
 }
 
+func TestSocketBuffersAreEnlargedOnlyOutsideUserNamespaces(t *testing.T) {
+	for mapping, want := range map[string]bool{"         0          0 4294967295\n": true, "         0     100000      65536\n": false} {
+		h := newFakeHost(t)
+		h.write("/proc/self/uid_map", mapping)
+		h.setUp(threeNodes, floating)
+		if text := h.files()[conntrackdFile]; strings.Contains(text, "SocketBuffer") != want {
+			t.Errorf("with the mapping %q, conntrackd.conf is:\n%s", mapping, text)
+		}
+	}
+}
+
 func TestDryRunChangesNothing(t *testing.T) {
 	h := newFakeHost(t)
 	before := h.files()
