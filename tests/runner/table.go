@@ -180,7 +180,7 @@ var everyRelease = []part{
 		steps: []step{{env: `SEQUENCE_SEEDS=1-100`, repeats: []string{sequences + `TestSequencesSurviveFaults`}}}},
 	{name: "suites-ha-faults", tier: release, minutes: 20, reads: `docs/operate/HIGH-AVAILABILITY.md docs/operate/NODES.md`,
 		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability -TestFullCPULoad* -TestDoctor* -TestSidecar*
-			-TestTwoClusters* -TestOperator*`}}}},
+			-TestTwoClusters* -TestOperator* -TestFirewall*`}}}},
 	{name: "soak", tier: release, minutes: 11, steps: []step{tools, buildBinary, {script: `bin/trine drill soak --duration 10m`}}}, // with a new seed
 
 	// The excluded tests are slow, and gain nothing from the race detector.
@@ -306,9 +306,9 @@ var rotation = []part{
 	{name: "suites-ha-setups", tier: release, minutes: 6, subject: `internal/server/doctor internal/cli/haproxy`,
 		reads: `docs/operate/HIGH-AVAILABILITY.md docs/operate/LOAD-BALANCER.md`,
 		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability TestDoctor* TestSidecar*`}}}},
-	{name: "suites-ha-subnet", tier: release, minutes: 11, subject: `internal/server/setup release/files`,
+	{name: "suites-ha-subnet", tier: release, minutes: 12, subject: `internal/server/setup release/files`,
 		reads: `docs/operate/HIGH-AVAILABILITY.md release`,
-		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability TestTwoClusters* TestOperator*`}}}},
+		steps: []step{moreTools, {owns: []string{`./tests/failure/highavailability TestTwoClusters* TestOperator* TestFirewall*`}}}},
 	{name: "suites-alerts", tier: release, minutes: 8, subject: `internal/admin/health internal/admin/metrics release/files/monitoring`,
 		reads: `docs/operate/METRICS.md release/files/monitoring`, steps: []step{tools, {owns: []string{`./tests/operation/alerts`}}}},
 	{name: "suites-tiered", tier: release, minutes: 10, subject: `internal/service/tier`, steps: []step{moreTools,

@@ -3,9 +3,14 @@
 package highavailability
 
 import (
+	"errors"
 	"fmt"
+	"net"
+	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
+	"testing"
 	"time"
 
 	"trine/tests/support/nodes"
@@ -16,17 +21,57 @@ const (
 	unusedPort = 9
 )
 
-// checkResetsAreNotTracked checks that the segments of reset-connections leave no entry. The kernel would use it for
-// the client's next connection from that port, which would never count as established.
-func (c *cluster) checkResetsAreNotTracked() {
-	const client = "127.0.0.1"
-	entries := c.run(c.addressOwner(), fmt.Sprintf("nft add rule ip trine track ip daddr %s tcp dport %d drop; "+
-		"echo %s:5672 %[1]s:%[2]d | %[4]s; sleep 1; conntrackd -i", client, unusedPort, c.Floating(), tickle))
-	for line := range strings.Lines(entries) {
-		if strings.Contains(line, fmt.Sprintf(" sport=5672 dport=%d ", unusedPort)) {
-			c.t.Errorf("the segment is tracked: %s", line)
-		}
+// strictFirewall has common hardening rules. It drops segments that are untracked, invalid or part of no known connection.
+const strictFirewall = `flush ruleset
+table inet filter {
+	chain input {
+		type filter hook input priority 0;
+		meta l4proto tcp ct state invalid,untracked drop
+		ct state new tcp flags != syn drop
 	}
+	chain output {
+		type filter hook output priority 0;
+		meta l4proto tcp ct state untracked drop
+	}
+}
+`
+
+func TestFirewallLetsAClientBeResetAndReconnectFromTheSamePort(t *testing.T) {
+	c := install(t, true)
+	for _, machine := range c.Running() {
+		c.loadFirewall(machine, strictFirewall)
+	}
+	const port = 20001
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{Port: port}, Timeout: 3 * time.Second}
+	address := net.JoinHostPort(c.Floating(), "15672")
+	owner := c.addressOwner()
+	idle := nodes.Must(dialer.Dial("tcp", address))(t)
+	defer idle.Close()
+	time.Sleep(time.Second) // conntrackd shares the connection
+	fault := nodes.Must(c.PowerOff(owner))(t)
+	nodes.Check(t, idle.SetDeadline(fault.Add(8*time.Second)))
+	if _, err := idle.Read(make([]byte, 1)); !errors.Is(err, syscall.ECONNRESET) {
+		t.Fatalf("the idle connection was not reset: %v", err)
+	}
+
+	nodes.Check(t, idle.Close()) // this frees the port
+	next, err := dialer.Dial("tcp", address)
+	if err != nil {
+		for _, machine := range c.Running() {
+			t.Log(c.run(machine, "ip -brief address; conntrackd -i; nft list table ip trine; journalctl --unit keepalived --lines 20"))
+		}
+		t.Fatalf("the client cannot reconnect from the same port: %v", err)
+	}
+	defer next.Close()
+	// Only an established connection is reset when the address moves again.
+	established := regexp.MustCompile(fmt.Sprintf(`ESTABLISHED \S+ \S+ sport=%d dport=15672 `, port))
+	owner = c.addressOwner()
+	nodes.Poller{Timeout: 3 * time.Second, Interval: 200 * time.Millisecond}.Eventually(t, func() error {
+		if entries := c.run(owner, "conntrackd -i"); !established.MatchString(entries) {
+			return fmt.Errorf("the new connection is not tracked as established:\n%s", entries)
+		}
+		return nil
+	})
 }
 
 // checkBurstIsShared checks that a machine learns of all connections in a burst, although conntrackd gets no CPU time

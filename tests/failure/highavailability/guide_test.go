@@ -164,7 +164,6 @@ func TestIdleConsumersResumeWhenTheAddressMoves(t *testing.T) {
 	first := c.addressOwner()
 	c.killWithIdleConsumers(first)
 	c.checkDelivery()
-	c.checkResetsAreNotTracked()
 	c.checkBurstIsShared(1 + 2 + 3 - first - c.addressOwner()) // the remaining machine
 }
 
