@@ -96,6 +96,11 @@ func TestKernelBuffersLittleForConnectionsBeyondTheBudget(t *testing.T) {
 	_ = client.(*net.TCPConn).SetReadBuffer(64 << 10)
 	respond(c, 2*kernelUnsentMax, 0)
 	hear(t, client, string(make([]byte, 2*kernelUnsentMax)))
+	until(t, "the socket's own writes have ended", func() bool {
+		c.Lock()
+		defer c.Unlock()
+		return c.writing == 0
+	})
 	accepted := c.now.TryWrite(make([]byte, largeResponse))
 	if runtime.GOOS == "linux" && accepted > 4*kernelUnsentMax {
 		t.Errorf("the kernel accepted %d bytes, want at most %d", accepted, 4*kernelUnsentMax)
