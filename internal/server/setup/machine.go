@@ -30,7 +30,7 @@ type Machine struct {
 	RouterID  int        // of VRRP
 	Tickle    string     // the path of the program tickle_tcp
 
-	// UserNamespace is set in an unprivileged container, where conntrackd exits if it is told to enlarge its socket buffers.
+	// UserNamespace is set in an unprivileged container, where conntrackd fails to start with larger socket buffers.
 	UserNamespace bool
 
 	name   string // the DNS name of Floating, if clients use one
