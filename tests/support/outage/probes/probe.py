@@ -50,7 +50,10 @@ def connect_pika(flow: str, addresses: list[str]) -> Sender:
 
     publisher_candidates = itertools.cycle(addresses)
     publisher = open_channel(publisher_candidates)
-    publisher.queue_declare(flow, durable=True, arguments={"x-queue-type": "quorum"} if "quorum" in flow else None)
+    # Without a single active consumer, a quick reconnect can get new messages before the failed node's are requeued.
+    # Only the benchmark uses quorum queues, and it does not check the order.
+    arguments = {"x-queue-type": "quorum"} if "quorum" in flow else {"x-single-active-consumer": True}
+    publisher.queue_declare(flow, durable=True, arguments=arguments)
     publisher.confirm_delivery()
     threading.Thread(target=consume).start()
 
