@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -105,6 +106,9 @@ func (m *Machine) Attach(p *launch.Process) {
 // Detach shuts the volume down. Its unflushed writes are lost, and further I/O fails until Mount is called.
 func (m *Machine) Detach() error {
 	return m.within(func() error {
+		// A child process would inherit the descriptor until it calls exec, and keep the volume busy.
+		syscall.ForkLock.RLock()
+		defer syscall.ForkLock.RUnlock()
 		root, err := os.Open(m.dir)
 		if err != nil {
 			return err
