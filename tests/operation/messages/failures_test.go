@@ -273,7 +273,7 @@ func prepareSingleReplicas(t *testing.T) {
 func checkSingleReplicas(t *testing.T) (checkRecovery func()) {
 	impatient := command(t, "consume single-topic --retry-timeout 1s")
 	if err := impatient.Run(); err == nil || missing(impatient.out.String(), numbers(1, 3)) > 0 {
-		t.Errorf("got %v and %q, want an error and the messages of the available partitions", err, &impatient.out)
+		t.Errorf("got %v and %q, want an error and the messages of the available partitions:\n%s", err, &impatient.out, &impatient.log)
 	}
 	contains(t, impatient.log.String(), "partition 0 is unavailable")
 
