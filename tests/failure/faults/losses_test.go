@@ -24,15 +24,7 @@ func TestSuggestedElectionEndsTheWaitAndItsLossIsReportedOnce(t *testing.T) {
 	c := dev(t, 3)
 	address, client := c.Hosts[0]+":15672", kafka(t, c.Hosts[0]+":9092")
 	nodes.Must(kadm.NewClient(client).CreateTopic(t.Context(), 1, 2, map[string]*string{"min.insync.replicas": new("1")}, "clicks"))(t)
-	nodes.Check(t, c.Move("kafka/clicks/0", 3, 2))
-	c.Until(t, 1, func(s *nodes.Status) error {
-		for _, st := range s.Streams {
-			if st.Name == "kafka/clicks/0" && st.Leader == 3 && st.InSync == 2 && len(st.Members) == 2 {
-				return nil
-			}
-		}
-		return fmt.Errorf("the partition is not on nodes 3 and 2: %+v", s.Streams)
-	})
+	c.Place(t, "kafka/clicks/0", 3, 2)
 	c.Do(t, "stop", 2)
 	produce(t, client, "clicks", []string{"only on node 3"})
 	c.Do(t, "stop", 3)

@@ -264,7 +264,7 @@ func prepareSingleReplicas(t *testing.T) {
 	run(t, "", "queue create single-queue --http "+cluster.Hosts[0])
 	run(t, "", "topic create single-topic --partitions 3 --replicas 1")
 	for i := range 3 {
-		check(t, cluster.Move(fmt.Sprintf("kafka/single-topic/%d", i), i+1))
+		cluster.Place(t, fmt.Sprintf("kafka/single-topic/%d", i), i+1)
 		run(t, numbers(i, i+1), fmt.Sprintf("produce single-topic --partition %d", i))
 	}
 }

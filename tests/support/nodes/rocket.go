@@ -1,11 +1,7 @@
 package nodes
 
 import (
-	"bytes"
 	"encoding/json"
-	"fmt"
-	"io"
-	"net/http"
 	"strings"
 	"testing"
 
@@ -39,28 +35,6 @@ func (c *Cluster) RocketTyped(t *testing.T, topic, kind string, queues int, node
 			t.Fatal(err)
 		}
 	}
-}
-
-// Move puts a stream's copies on nodes, the preferred leader first.
-func (c *Cluster) Move(stream string, to ...int) error {
-	body, err := json.Marshal(map[string]any{"nodes": to})
-	if err != nil {
-		return err
-	}
-	r, err := http.NewRequest("POST", "http://"+c.Hosts[0]+":15672/api/trine/v1/move?name="+stream, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	r.SetBasicAuth("guest", "guest")
-	a, err := http.DefaultClient.Do(r)
-	if err != nil {
-		return err
-	}
-	defer a.Body.Close()
-	if said, _ := io.ReadAll(a.Body); a.StatusCode != http.StatusOK {
-		return fmt.Errorf("move %s: %s: %s", stream, a.Status, said)
-	}
-	return nil
 }
 
 // RocketGroup gives a consumer group settings, as mqadmin's updateSubGroup.
