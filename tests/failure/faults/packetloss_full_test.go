@@ -13,6 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"trine/internal/launch/netns"
 	"trine/tests/support/nodes"
 )
@@ -142,15 +145,16 @@ func TestStatusNamesAPathThatLosesTLSHandshakes(t *testing.T) {
 	c.Until(t, 1, c.Whole)
 }
 
+// The link must be fast enough for TCP to recover from losses without timeouts. At 1.5 Mbit/s, the queue can drop the
+// same packet several times, so that a connection really receives nothing for longer than the failure timeout.
 func TestLargeMessageOnASlowLinkIsNoStall(t *testing.T) {
 	c := nodes.StartNetworked(t, netns.Config{Hosts: 3}, "--event-loops", "4")
-	client := kafka(t, c.Addresses("9092", 0))
-	topic(t, client, "orders", "in-sync")
+	client := kafka(t, c.Addresses("9092", 0), kgo.ProducerBatchMaxBytes(8<<20))
+	settings := map[string]*string{"trine.mode": new("in-sync"), "max.message.bytes": new("8388608")}
+	nodes.Must(kadm.NewClient(client).CreateTopic(t.Context(), 1, 3, settings, "orders"))(t)
 	follower := c.Network.Others(c.Until(t, 1, c.Whole).Streams[0].Leader)[0]
-	if err := c.Network.SetBandwidth(follower, 1_500_000, 50*time.Millisecond); err != nil {
-		t.Fatal(err)
-	}
-	produce(t, client, "orders", largeLines(1, 900_000)) // takes five seconds
+	nodes.Check(t, c.Network.SetBandwidth(follower, 10_000_000, 300*time.Millisecond))
+	produce(t, client, "orders", largeLines(1, 6_000_000)) // takes at least three seconds
 	if n := logCount(t, c, follower, "is stalled"); n != 0 {
 		t.Errorf("node %d closed %d links", follower, n)
 	}
