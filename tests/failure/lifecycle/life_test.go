@@ -25,6 +25,8 @@ import (
 const (
 	// sample is the default of LIFECYCLE_SEEDS. Choose it again after a change to the procedures or their weights.
 	sample = "5"
+	// parallel is the default of LIFECYCLE_PARALLEL. A seed can use 0.6 cores, so more seeds would overload two cores.
+	parallel = 3
 	// steps is the number of procedures that a seed draws.
 	steps = 10
 	// interruptions is the percentage of the commands and starts of nodes during which a node is killed.
@@ -42,7 +44,7 @@ var (
 func TestMain(m *testing.M) { os.Exit(nodes.Main(m.Run)) }
 
 func TestClusterWorksAfterEveryProcedure(t *testing.T) {
-	nodes.RunSeeds(t, "LIFECYCLE", sample, 6, func(t *testing.T, seed, _ int) {
+	nodes.RunSeeds(t, "LIFECYCLE", sample, parallel, func(t *testing.T, seed, _ int) {
 		l := &life{T: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), began: time.Now(), dir: dataDirectory(t)}
 		t.Cleanup(l.close)
 		l.live()
